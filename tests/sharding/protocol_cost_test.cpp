@@ -44,6 +44,34 @@ protected:
     ProtocolWorld world{1, 120};
 };
 
+TEST_F(ShardCosts, ThePeersVersionRisesWithEveryChangeOfThePeersAndNotInAnIdleGroup) {
+    world.kind = HostKind::Actors;
+    form(4);
+    const GroupCore& core = world.nodes[0]->core;
+    const auto expect_peers_soon = [&](std::size_t count) {
+        for (int step = 0; step < 100'000; ++step) {
+            const auto peers = core.peers(HostKind::Actors);
+            const std::uint64_t version = core.peers_version();
+            world.run_for(100us);
+            if (core.peers(HostKind::Actors) == peers) continue;
+            EXPECT_GT(core.peers_version(), version);
+        }
+        EXPECT_EQ(core.peers(HostKind::Actors).size(), count);
+    };
+    world.join_early(true);
+    expect_peers_soon(3);
+    world.move_up(4, 5);
+    expect_peers_soon(4);
+    world.leave(1);
+    expect_peers_soon(3);
+    world.crash(2);
+    expect_peers_soon(2);
+
+    const std::uint64_t version = core.peers_version();
+    world.run_for(60s);
+    EXPECT_EQ(core.peers_version(), version);
+}
+
 using JoinBursts = ShardCosts;
 
 TEST_F(JoinBursts, ShardsOfEntitiesBeginOnceAndInPlace) {

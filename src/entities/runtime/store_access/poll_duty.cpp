@@ -23,7 +23,9 @@ constexpr std::chrono::seconds clock_reading_age_max{3};
 
 void PollDuty::set_hosts(NodeId self, std::span<const NodeId> peers) {
     self_ = self;
-    std::erase_if(peers_, [peers](const auto& one) { return !std::ranges::binary_search(peers, one.first); });
+    const auto is_gone = [peers](const auto& one) { return !std::ranges::binary_search(peers, one.first); };
+    std::erase_if(peers_, is_gone);
+    std::erase_if(clocks_, is_gone);
     for (const NodeId peer : peers) peers_.try_emplace(peer);
 }
 
@@ -31,7 +33,8 @@ void PollDuty::on_pulse(NodeId from, const Pulse& pulse, Instant now) {
     const auto peer = peers_.find(from);
     if (peer == peers_.end()) return;
     constexpr std::int64_t wall_ms_max = std::int64_t{1} << 60U;
-    peer->second = {Now{.monotonic = now, .wall = {std::clamp(pulse.wall_ms, -wall_ms_max, wall_ms_max)}}};
+    peer->second.unanswered = 0;
+    clocks_[from] = {.monotonic = now, .wall = {std::clamp(pulse.wall_ms, -wall_ms_max, wall_ms_max)}};
     if (!pulse.has_polled || !pulse.hears_half) return;
     if (is_on_duty_ && self_ < from && now < polled_at_ + holder_silence_max && hears_half()) return;
     resign(now);
@@ -41,10 +44,11 @@ void PollDuty::on_pulse(NodeId from, const Pulse& pulse, Instant now) {
 bool PollDuty::volunteers(Instant now) {
     if (is_on_duty_) return false;
     if (!changed_at_) changed_at_ = now;
+    const Duration patience = holder_ == self_ || peers_.contains(holder_) ? holder_silence_max : Duration{};
+    if (!peers_.empty() && now < *changed_at_ + patience) return false; // without a walk over all hosts
     const auto rank = std::ranges::count_if(peers_, [this](const auto& one) {
         return holder_ == self_ || (one.first < self_ && one.first != holder_);
     });
-    const Duration patience = holder_ == self_ || peers_.contains(holder_) ? holder_silence_max : Duration{};
     if (!peers_.empty() && now < *changed_at_ + volunteer_step * rank + patience) return false;
     is_on_duty_ = true;
     holder_ = self_;
@@ -79,20 +83,18 @@ bool PollDuty::may_poll(Instant now) const {
 
 std::optional<WallTime> PollDuty::second_clock(Now now) const {
     const Instant since = now.monotonic - clock_reading_age_max;
-    const auto is_fresh = [since](const auto& one) {
-        return one.second.clock && one.second.clock->monotonic >= since;
-    };
-    if (std::ranges::none_of(peers_, is_fresh)) return std::nullopt;
+    const auto is_fresh = [since](const auto& one) { return one.second.monotonic >= since; };
+    if (std::ranges::none_of(clocks_, is_fresh)) return std::nullopt;
     const auto [lower, upper] = medians(now, since);
     return now.wall.ms - lower.ms > upper.ms - now.wall.ms ? lower : upper;
 }
 
 AgreedTime PollDuty::medians(Now now, Instant heard_since) const {
     std::vector clocks{now.wall};
-    for (const auto& [id, peer] : peers_) {
-        if (!peer.clock || peer.clock->monotonic < heard_since) continue;
-        const WallTime theirs = peer.clock->wall + std::chrono::floor<std::chrono::milliseconds>(
-                                                       now.monotonic - peer.clock->monotonic);
+    for (const auto& [id, clock] : clocks_) {
+        if (clock.monotonic < heard_since) continue;
+        const WallTime theirs =
+            clock.wall + std::chrono::floor<std::chrono::milliseconds>(now.monotonic - clock.monotonic);
         clocks.push_back(std::abs(theirs.ms - now.wall.ms) <= clock_tolerance.count() ? now.wall : theirs);
     }
     std::ranges::sort(clocks);

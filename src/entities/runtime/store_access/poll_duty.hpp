@@ -40,8 +40,7 @@ public:
 
 private:
     struct Peer {
-        std::optional<Now> clock; ///< its wall time at an instant of this node
-        unsigned unanswered = 0;  ///< pulses
+        unsigned unanswered = 0; ///< pulses
     };
     std::size_t silent() const;
     AgreedTime medians(Now now, Instant heard_since) const;
@@ -49,6 +48,9 @@ private:
     NodeId self_{};
     NodeId holder_{}; ///< the last one known
     std::map<NodeId, Peer> peers_;
+    /// The wall time of each peer that was heard, at an instant of this node. Most hosts hear only the
+    /// poller.
+    std::map<NodeId, Now> clocks_;
     bool is_on_duty_ = false;
     std::optional<Instant> changed_at_; ///< or when the holder was last heard
     Instant polled_at_ = Instant::min();

@@ -87,6 +87,8 @@ void StorePoller::on_exiting(UniqueFunction<void()> done) {
 // --- the other hosts
 
 void StorePoller::update_peers() {
+    const std::uint64_t version = group_->core()->peers_version();
+    if (std::exchange(peers_version_, version) == version) return;
     peers_ = group_->core()->peers(HostKind::Actors);
     std::vector<NodeId> ids;
     ids.reserve(peers_.size());

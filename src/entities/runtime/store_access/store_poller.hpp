@@ -50,6 +50,7 @@ private:
     std::shared_ptr<WakeWindow> window_;
     const std::shared_ptr<RowSweeper> sweeper_ = std::make_shared<RowSweeper>(group_, storage_);
     std::vector<UniqueAddress> peers_;
+    std::optional<std::uint64_t> peers_version_;
     PollDuty duty_;
     StoreHealth health_;
     Instant fetching_until_ = Instant::min();

@@ -111,6 +111,8 @@ public:
     std::vector<UniqueAddress> former_participants() const;
     /// The other hosts that have named this kind and are not leaving, ascending by NodeId.
     std::vector<UniqueAddress> peers(HostKind kind) const;
+    /// Rises at least with every change of peers().
+    std::uint64_t peers_version() const noexcept { return standings_.version(); }
     Epoch epoch() const noexcept { return standings_.epoch(); }
 
 private:
