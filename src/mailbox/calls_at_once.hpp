@@ -26,20 +26,23 @@ public:
     CallsAtOnce(const CallsAtOnce&) = delete;
     CallsAtOnce& operator=(const CallsAtOnce&) = delete;
 
-    /// False if the tell needs a letter. `mailbox` is on the node's loop, and outlives this object. Its
-    /// recipient never refuses a tell.
-    bool call(Mailbox& mailbox, const ReceivedTell& tell, const Origin& origin) {
+    /// Runs `recipient(caller)`, which must not throw. False if the tell needs a letter instead. `mailbox` is
+    /// on the node's loop, and outlives this object.
+    template <class Recipient>
+    bool call(Mailbox& mailbox, const ReceivedTell& tell, const Origin& origin, const Recipient& recipient) {
         // Block::add() decides whether a larger payload may keep its buffer.
         if (turn_ == nullptr || mailbox.is_slow_ || mailbox.rejects_ ||
             tell.payload.size() >= wire::shared_payload_bytes_min) [[unlikely]]
             return false;
         if (inbox_ == nullptr) [[unlikely]]
             begin(*mailbox.inbox());
-        inbox_->current_.store(&mailbox, std::memory_order_release);
-        if (!mailbox.call_if_idle(tell, origin, *caller_)) [[unlikely]] {
+        if (!mailbox.take_if_idle(origin, *caller_)) [[unlikely]] {
             turn_->leave_work();
             return false;
         }
+        inbox_->current_.store(&mailbox, std::memory_order_release);
+        recipient(*caller_);
+        mailbox.caller_.store(nullptr, std::memory_order_release);
         if (++untimed_ >= inbox_->batch_at_once_) [[unlikely]]
             lap(&mailbox);
         return true;

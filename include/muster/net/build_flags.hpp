@@ -76,3 +76,15 @@ void warn_of_unsafe(Logger& log);
 #endif
 
 } // namespace muster::net::detail::build_flags
+
+namespace muster::detail {
+
+#if defined(__SANITIZE_ADDRESS__)
+inline constexpr bool has_address_sanitizer = true;
+#elif defined(__has_feature)
+inline constexpr bool has_address_sanitizer = __has_feature(address_sanitizer);
+#else
+inline constexpr bool has_address_sanitizer = false;
+#endif
+
+} // namespace muster::detail
