@@ -13,53 +13,55 @@ namespace muster::detail::mail {
 /// For the node's loop. Outside a DeliveryTurn, and inside another batch, it makes no call.
 class CallsAtOnce {
 public:
-    /// `current` points to this object while it exists.
-    explicit CallsAtOnce(CallsAtOnce*& current) noexcept
-        : current_(current), outer_(std::exchange(current, this)), turn_(net::DeliveryTurn::current()) {
+    CallsAtOnce() noexcept : turn_(net::DeliveryTurn::current()) {
         if (turn_ != nullptr && !turn_->begin_batch()) turn_ = nullptr;
     }
     ~CallsAtOnce() {
         if (inbox_ != nullptr) finish();
         if (turn_ != nullptr) turn_->end_batch();
-        current_ = outer_;
     }
     CallsAtOnce(const CallsAtOnce&) = delete;
     CallsAtOnce& operator=(const CallsAtOnce&) = delete;
 
-    /// Runs `recipient(caller)`, which must not throw. False if the tell needs a letter instead. `mailbox` is
-    /// on the node's loop, and outlives this object.
-    template <class Recipient>
-    bool call(Mailbox& mailbox, const ReceivedTell& tell, const Origin& origin, const Recipient& recipient) {
+    /// False if the tell needs a letter. Otherwise the caller calls the recipient, and then end(). `mailbox`
+    /// is on the node's loop, and outlives this object.
+    [[gnu::always_inline]] bool begin(Mailbox& mailbox, const ReceivedTell& tell, const Origin& origin) {
         // Block::add() decides whether a larger payload may keep its buffer.
         if (turn_ == nullptr || mailbox.is_slow_ || mailbox.rejects_ ||
             tell.payload.size() >= wire::shared_payload_bytes_min) [[unlikely]]
             return false;
         if (inbox_ == nullptr) [[unlikely]]
-            begin(*mailbox.inbox());
+            prepare(*mailbox.inbox());
         if (!mailbox.take_if_idle(origin, *caller_)) [[unlikely]] {
             turn_->leave_work();
             return false;
         }
         inbox_->current_.store(&mailbox, std::memory_order_release);
-        recipient(*caller_);
-        mailbox.caller_.store(nullptr, std::memory_order_release);
-        if (++untimed_ >= inbox_->batch_at_once_) [[unlikely]]
-            lap(&mailbox);
+        called_ = &mailbox;
         return true;
     }
+    /// Of the last call that has begun. Idempotent.
+    [[gnu::always_inline]] void end() noexcept {
+        Mailbox* const mailbox = std::exchange(called_, nullptr);
+        if (mailbox == nullptr) return;
+        mailbox->caller_.store(nullptr, std::memory_order_release);
+        if (++untimed_ >= inbox_->batch_at_once_) [[unlikely]]
+            lap(mailbox);
+    }
+    /// After begin() has succeeded.
+    const boost::asio::any_io_executor& executor() const noexcept { return executor_; }
 
 private:
-    void begin(Inbox& inbox);
+    void prepare(Inbox& inbox);
     void lap(Mailbox* last) noexcept;
     void finish() noexcept;
 
-    CallsAtOnce*& current_;
-    CallsAtOnce* const outer_;
     net::DeliveryTurn* turn_;
     // From the first call on.
     Inbox* inbox_ = nullptr;
     boost::asio::any_io_executor executor_;
     std::optional<Caller> caller_;
+    Mailbox* called_ = nullptr;
     std::size_t untimed_ = 0;
 };
 

@@ -128,6 +128,40 @@ TEST_F(CallsWithoutALetter, NeverBeginInsideAnotherHandler) {
     EXPECT_THAT(begun, ElementsAre("first", "second"));
 }
 
+TEST_F(CallsWithoutALetter, KeepTheLimitAndTheEndOfEachHandlerInOneBatch) {
+    start();
+    const auto quick = [this](const Delivery& message) -> awaitable<void> {
+        finished.emplace_back(message.text());
+        co_return;
+    };
+    Registration ending = node(0).receive("/ending", quick).value();
+    const auto ends_other = [&](const Delivery&) -> awaitable<void> {
+        ending.end();
+        co_return;
+    };
+    const Registration first = node(0).receive("/quick", quick).value();
+    const Registration second = node(0).receive("/ends", ends_other).value();
+    serve({});
+    const auto send = [&](std::string_view path, std::string_view word) {
+        ASSERT_EQ(node(1).tell(node(0).actor(path), text(word)), TellResult::Queued);
+    };
+    const auto send_all = [&](std::string_view path, std::string_view word, int count) {
+        for (int i = 0; i < count; ++i) send(path, word);
+    };
+    send_all("/quick", "q", 33); // batches grow from 1, so the next tells share one
+    send("/store", "waits");
+    send("/store", "behind");
+    send_all("/quick", "q", 2);
+    send("/ends", "");
+    send("/ending", "lost");
+    run_for(20ms);
+    EXPECT_EQ(finished, Texts(35, "q"));
+    EXPECT_THAT(begun, ElementsAre("waits"));
+    turnstile.release_all();
+    run_for(20ms);
+    EXPECT_THAT(begun, ElementsAre("waits", "behind"));
+}
+
 /// The flood needs 400 ms. Its tells wait at their senders, and not in front of the ask of another node.
 TEST_F(CallsWithoutALetter, LetABystanderPassAFloodToManyHandlers) {
     start();
