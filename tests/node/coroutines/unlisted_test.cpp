@@ -1,9 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Calls that begin in a parked coroutine: without an entry in the list, and perhaps without a letter.
 #include "fixture.hpp"
+#include <algorithm>
 #include <boost/asio/this_coro.hpp>
 #include <muster/node/typed.hpp>
 #include <stdexcept>
+
+namespace muster::test::unlisted_test {
+/// It refers to the payload, as the readers of FlatBuffers and Cap'n Proto do.
+struct View {
+    static constexpr auto manifest = "view";
+    std::string_view text;
+};
+} // namespace muster::test::unlisted_test
+
+template <>
+struct muster::Serializer<muster::test::unlisted_test::View> {
+    using View = test::unlisted_test::View;
+    static result<void> encode(const View& view, wire::PayloadSink& sink) {
+        std::ranges::copy(payload_of(view.text), sink.append(view.text.size()).begin());
+        return {};
+    }
+    static result<void> decode(View& fresh, std::span<const std::byte> bytes) {
+        fresh.text = Slice{bytes}.text();
+        return {};
+    }
+};
 
 namespace muster::test::unlisted_test {
 namespace {
@@ -53,6 +75,23 @@ TEST_P(UnlistedCalls, KeepTheirValuesWhileCallsOfOtherTypesComeAndGo) {
     turnstile.release_all();
     run_for(20ms);
     EXPECT_THAT(finished, ElementsAre("warm", "3", "1", "", first, second));
+}
+
+TEST_P(UnlistedCalls, KeepThePayloadForAValueThatRefersToIt) {
+    const auto handler = [this](const View& view) -> awaitable<void> {
+        if (!view.text.starts_with("wait")) co_return;
+        static_cast<void>(co_await turnstile.wait());
+        finished.emplace_back(view.text);
+    };
+    registration = TypedNode{node(0)}.receive<View>("/store", handler, here({.calls_max = 2})).value();
+    send(View{"warm"});
+    send(View{"wait here"});
+    const std::string other(300, 'x');
+    for (int round = 0; round < 20; ++round, run_for(2ms)) // these reuse the memory in which it came
+        for (int i = 0; i < 200; ++i) send(View{other});
+    turnstile.release_all();
+    run_for(20ms);
+    EXPECT_THAT(finished, ElementsAre("wait here"));
 }
 
 TEST_P(UnlistedCalls, FailTheRightAskLaterAlthoughTheirHandlerTakesNoDelivery) {
