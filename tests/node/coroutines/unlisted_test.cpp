@@ -167,6 +167,30 @@ TEST_F(CallsWithoutALetter, NeverBeginInsideAnotherHandler) {
     EXPECT_THAT(begun, ElementsAre("first", "second"));
 }
 
+TEST_F(CallsWithoutALetter, NeverBeginInsideTheTellOfTheCallBefore) {
+    start();
+    const Registration log = node(2).receive("/log", [](const Delivery&) {}).value();
+    int open_tells = 0;
+    const auto counted_tell = [&](auto resume) {
+        int& open = open_tells; // the tell may destroy this closure
+        ++open;                 // as if it locked a mutex
+        node(0).async_tell(node(2).actor("/log"), {}, std::move(resume));
+        --open;
+    };
+    std::vector<int> seen;
+    const auto handler = [&](const Delivery&) -> awaitable<void> {
+        seen.push_back(open_tells);
+        auto told = boost::asio::async_initiate<const boost::asio::use_awaitable_t<>&, void(result<void>)>(
+            counted_tell, use_awaitable);
+        const result<void> outcome = co_await std::move(told);
+        EXPECT_TRUE(outcome);
+    };
+    registration = node(0).receive("/store", handler).value();
+    tell(1, Texts(20, "tell"));
+    run_for(20ms);
+    EXPECT_EQ(seen, std::vector(20, 0));
+}
+
 TEST_F(CallsWithoutALetter, KeepTheLimitAndTheEndOfEachHandlerInOneBatch) {
     start();
     const auto quick = [this](const Delivery& message) -> awaitable<void> {
