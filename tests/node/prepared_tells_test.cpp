@@ -116,6 +116,38 @@ TEST_F(PreparedTells, InheritNothingFromTheOneBefore) {
     EXPECT_EQ(seen[1], Seen{path});
 }
 
+/// A thread that has sent this many keeps the addresses for its next tells.
+TEST_F(PreparedTells, OfAThreadThatSendsOftenOwnTheirPartsToo) {
+    const std::array<ActorAddress, 3> recipients{actor(1, "/user/a"), actor(1, "/user/b"),
+                                                 actor(1, "/user/c")};
+    const ActorAddress from = actor(0, "/user/from");
+    std::vector<Seen> expected;
+    const auto send_all = [&]() -> Send {
+        for (std::size_t i = 0; i < 3000; ++i) {
+            Seen parts{std::string{recipients[i % 3].path()}, std::string(i % 4, 'm'),
+                       std::string(i % 5 * 9, 'p'), i % 2 == 0 ? "/user/from" : "", i % 7 == 0 ? "t" : ""};
+            expected.push_back(parts);
+            Tell tell{.manifest = parts.manifest,
+                      .payload = payload_of(parts.payload),
+                      .trace_context = payload_of(parts.trace)};
+            if (!parts.sender.empty()) tell.sender_path = from.text();
+            ActorAddress to = recipients[i % 3];
+            Send send = prepare(to, tell);
+            to = from;
+            for (std::string* const part : {&parts.manifest, &parts.payload}) std::ranges::fill(*part, '?');
+            const result<void> sent = co_await std::move(send);
+            if (!sent) co_return sent;
+        }
+        co_return result<void>{};
+    };
+    EXPECT_EQ(await_on(world[0].runtime->executor(), send_all()), Errc{});
+    const auto by_recipient = [](std::vector<Seen> tells) {
+        std::ranges::stable_sort(tells, {}, &Seen::path);
+        return tells;
+    };
+    EXPECT_TRUE(by_recipient(seen) == by_recipient(expected));
+}
+
 TEST_F(PreparedTells, GoOutInTheOrderInWhichTheyAreAwaited) {
     Send first = prepare(worker(1), text("first"));
     Send second = prepare(worker(1), text("second"));
