@@ -69,6 +69,12 @@ class Events(unittest.TestCase):
             self.seen.add(time, observer, 'up', 9, 0)
         self.assertEqual(self.seen.times('up', 9, [1, 2, 3]), [1, 2, NEVER])
 
+    def test_a_removal_does_not_count_once_the_node_has_come_back(self):
+        for time, observer, kind in ((1, 1, 'removed'), (1, 2, 'removed'), (2, 1, 'up'), (2, 2, 'up'),
+                                     (30, 1, 'removed')):
+            self.seen.add(time, observer, kind, 9, 0)
+        self.assertEqual(self.seen.times('removed', 9, [1, 2]), [30, NEVER])
+
     def test_the_first_suspicion_is_that_of_a_healthy_member_after_the_fault(self):
         self.seen.retire(8, 10)
         for time, observer in ((9, 1), (11, 8), (13, 1), (12, 2)):

@@ -21,6 +21,7 @@ class Observations:
             self._suspicions[subject].append((time, observer))
         elif kind == "up":
             self.views[observer].add(subject)
+            self._first["removed", subject].pop(observer, None)  # memberlist takes back a node that still runs
         elif kind == "removed":
             self.views[observer].discard(subject)
         elif kind == "tally":
