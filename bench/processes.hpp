@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// What the benchmarks of several processes share: memory that all of them see, clocks, places on cores, and
-/// the line that bench/run reads.
+/// What the benchmarks of several processes share: memory that all of them see, a clock and places on cores.
 #include <algorithm>
 #include <atomic>
 #include <cerrno>
@@ -15,7 +14,6 @@
 #include <sched.h>
 #include <string_view>
 #include <sys/mman.h>
-#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 #include <vector>
@@ -29,21 +27,6 @@ inline double seconds_now() {
     timespec t{};
     clock_gettime(CLOCK_MONOTONIC, &t);
     return static_cast<double>(t.tv_sec) + static_cast<double>(t.tv_nsec) * 1e-9;
-}
-
-/// User and system time of the calling process.
-inline double cpu_seconds() {
-    rusage r{};
-    getrusage(RUSAGE_SELF, &r);
-    return static_cast<double>(r.ru_utime.tv_sec + r.ru_stime.tv_sec) +
-           static_cast<double>(r.ru_utime.tv_usec + r.ru_stime.tv_usec) * 1e-6;
-}
-
-/// Largest resident memory of the calling process so far, in KiB.
-inline long resident_max_kib() {
-    rusage r{};
-    getrusage(RUSAGE_SELF, &r);
-    return r.ru_maxrss;
 }
 
 inline void pin_to(int core) {
@@ -123,40 +106,5 @@ inline double percentile(const std::vector<double>& sorted, double share) {
     const auto at = static_cast<std::size_t>(share * static_cast<double>(sorted.size()));
     return sorted[std::min(at, sorted.size() - 1)];
 }
-
-/// What bench/run reads from each program: one line of JSON.
-struct Result {
-    std::string_view peer; ///< the library, and its back end
-    std::string_view mode;
-    long payload = 0; ///< bytes
-    std::uint64_t messages = 0;
-    double seconds = 0;               ///< of all messages; 0: only latencies were asked for
-    std::uint64_t untimed = 0;        ///< messages that were there when the seconds began
-    std::vector<double> latencies;    ///< seconds, in any order
-    double cpu_seconds = 0;           ///< of all processes
-    double receivers_cpu_seconds = 0; ///< of those that receive; 0: not known
-    std::uint64_t allocations = 0;    ///< of all processes; only where they are counted
-    bool allocations_counted = false;
-    long resident_kib = 0; ///< the largest of the processes
-
-    void print() {
-        std::sort(latencies.begin(), latencies.end());
-        const double count = static_cast<double>(messages);
-        const double timed = static_cast<double>(messages - untimed);
-        fmt::print("{{\"peer\":\"{}\",\"mode\":\"{}\",\"payload\":{},\"n\":{},\"msgs_per_s\":{:.1f},"
-                   "\"p50_us\":{:.3f},\"p99_us\":{:.3f},\"p999_us\":{:.3f},\"cpu_s\":{:.4f},"
-                   "\"cpu_ns_per_msg\":{:.2f},\"resident_kib\":{}",
-                   peer, mode, payload, messages, seconds > 0 ? timed / seconds : 0.0,
-                   percentile(latencies, 0.5) * 1e6, percentile(latencies, 0.99) * 1e6,
-                   percentile(latencies, 0.999) * 1e6, cpu_seconds, cpu_seconds * 1e9 / count, resident_kib);
-        if (receivers_cpu_seconds > 0)
-            fmt::print(",\"sender_cpu_ns\":{:.2f},\"receiver_cpu_ns\":{:.2f}",
-                       (cpu_seconds - receivers_cpu_seconds) * 1e9 / count,
-                       receivers_cpu_seconds * 1e9 / count);
-        if (allocations_counted)
-            fmt::print(",\"allocations_per_msg\":{:.6f}", static_cast<double>(allocations) / count);
-        fmt::print("}}\n");
-    }
-};
 
 } // namespace muster::bench

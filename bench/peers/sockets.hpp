@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The listener of a peer, and the head that it sends before each payload: as long as a small actor
-/// message's.
+/// The listener of a peer.
 #include <arpa/inet.h>
 #include <cerrno>
 #include <cstddef>
@@ -16,8 +15,6 @@
 #include "../processes.hpp"
 
 namespace muster::bench {
-
-inline constexpr std::size_t head_bytes = 40;
 
 /// A listening socket at a free port of 127.0.0.1.
 class BlockingListener {

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // ZeroMQ: PUSH to PULL, and REQ to REP for round trips, over TCP with one I/O thread for each process.
 //   zeromq mode=stream payload=64 n=1000000
-//   zeromq mode=pingpong payload=56 n=4000
+//   zeromq mode=pingpong payload=64 n=4000
 // pin=0: no places on cores. cc=cubic: the sender's congestion control. queue=N: the high-water mark of each
 // side, in messages. zero_copy=1 sends each message from where it lies. Prints one JSON line.
+#include <ctime>
 #include <zmq.h>
 
 #include "sockets.hpp"
@@ -16,8 +17,10 @@ constexpr std::string_view program = "zeromq";
 
 struct Shared {
     double first = 0, last = 0, receiver_cpu = 0;
-    long receiver_kib = 0;
 };
+
+/// User and system time of this process.
+double cpu_seconds() { return static_cast<double>(std::clock()) / CLOCKS_PER_SEC; }
 
 /// Of a call that answers below zero when it fails.
 int checked(int answer) {
@@ -71,9 +74,7 @@ int main(int argc, char** argv) {
     const bool pinned = options.number("pin", 1) != 0;
     const bool pingpong = options.text("mode", "stream") == "pingpong";
     const auto n = static_cast<std::uint64_t>(options.number("n", 1'000'000));
-    const auto warmup = pingpong ? static_cast<std::uint64_t>(options.number("warmup", 1000)) : 0;
-    const long payload = options.number("payload", 64);
-    const std::size_t bytes = head_bytes + static_cast<std::size_t>(payload);
+    const auto bytes = static_cast<std::size_t>(options.number("payload", 64));
     auto& shared = shared_by_all<Shared>(program);
     const bool is_zero_copy = options.number("zero_copy", 0) != 0;
     // The sender listens, because ZeroMQ accepts a socket with our congestion control only as a listener.
@@ -86,14 +87,11 @@ int main(int argc, char** argv) {
         const double cpu = cpu_seconds();
         const Socket in{pingpong ? ZMQ_REP : ZMQ_PULL, options};
         checked(zmq_connect(in.socket, endpoint.c_str()));
-        receive(in, pingpong, n + warmup, bytes, shared);
+        receive(in, pingpong, n, bytes, shared);
         shared.receiver_cpu = cpu_seconds() - cpu;
-        shared.receiver_kib = resident_max_kib();
     });
     if (pinned) pin_to(0);
     const double cpu = cpu_seconds();
-    Result result{
-        .peer = "zeromq", .mode = pingpong ? "pingpong" : "stream", .payload = payload, .messages = n};
     const double begin = seconds_now();
     {
         std::vector<std::byte> message(bytes, std::byte{'x'});
@@ -101,23 +99,20 @@ int main(int argc, char** argv) {
         out.set(ZMQ_USE_FD, listening);
         checked(zmq_bind(out.socket, endpoint.c_str()));
         std::vector<std::byte> answer(bytes);
-        for (std::uint64_t i = 0; i < n + warmup; ++i) {
-            const double sent = pingpong ? seconds_now() : 0;
+        for (std::uint64_t i = 0; i < n; ++i) {
             if (is_zero_copy)
                 send_uncopied(out, message);
             else
                 checked(zmq_send(out.socket, message.data(), bytes, 0));
-            if (!pingpong) continue;
-            checked(zmq_recv(out.socket, answer.data(), bytes, 0));
-            if (i >= warmup) result.latencies.push_back(seconds_now() - sent);
+            if (pingpong) checked(zmq_recv(out.socket, answer.data(), bytes, 0));
         }
     }
     const double sending = seconds_now() - begin;
     processes.join();
-    result.seconds = pingpong ? sending : shared.last - shared.first;
-    result.untimed = pingpong ? 0 : 1;
-    result.cpu_seconds = cpu_seconds() - cpu + shared.receiver_cpu;
-    result.resident_kib = std::max(resident_max_kib(), shared.receiver_kib);
-    result.print();
+    const auto count = static_cast<double>(n);
+    // A stream is timed from the arrival of its first message.
+    const double rate = pingpong ? count / sending : (count - 1) / (shared.last - shared.first);
+    fmt::print("{{\"n\":{},\"msgs_per_s\":{:.1f},\"cpu_ns_per_msg\":{:.1f}}}\n", n, rate,
+               (cpu_seconds() - cpu + shared.receiver_cpu) * 1e9 / count);
     return 0;
 }

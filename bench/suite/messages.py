@@ -53,8 +53,7 @@ _QUEUE_BYTES = 8 * MIB  # muster's association-bytes-max
 def _zeromq(build: Path, method: Method, case: Case) -> Callable[[], Run]:
     is_stream = case.peer_mode == "stream"
     per_ms = min(_ZEROMQ_MESSAGES_PER_MS, _ZEROMQ_BYTES_PER_MS / case.size) if is_stream else _ZEROMQ_ROUND_TRIPS_PER_MS
-    # With a warm-up, the program would add its time to that of the n round trips.
-    command = [str(build / _PEER), f"mode={case.peer_mode}", "warmup=0", f"payload={case.size}",
+    command = [str(build / _PEER), f"mode={case.peer_mode}", f"payload={case.size}",
                f"n={max(4, int(per_ms * method.window_ms))}", f"cc={congestion_control()}",
                f"zero_copy={case.size >= KIB:d}"]
     queues = ["", f" queue={_QUEUE_BYTES // case.size}"] if is_stream else [""]
