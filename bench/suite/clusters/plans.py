@@ -19,7 +19,7 @@ class Plan:
     needs_spare_cpu: bool  # False: a cluster also starts if its idle nodes would saturate the hosts
 
 
-PUBLISHED = Plan("published", (10, 100, 1000), seconds_max=1080, patience=1, trials=5, step_seconds=2,
+PUBLISHED = Plan("published", (10, 100, 1000), seconds_max=1320, patience=1, trials=5, step_seconds=2,
                  search_seconds=25, search_precision=1.2, late_seconds=1.5, needs_spare_cpu=True)
 # Shows that everything runs. Its figures mean nothing.
 QUICK = Plan("quick", (10,), seconds_max=math.inf, patience=4, trials=1, step_seconds=0.5, search_seconds=0,
