@@ -34,7 +34,7 @@ def _of_clusters(result: Result) -> Iterator[Row]:
         return [title, report.cell(own, key), f"{peer_name}: {report.cell(peer, key)}"]
 
     yield row(f"A join reaches {_DETECTION_NODES} nodes", changes.JOINS, "p50_ms")
-    yield row("A frozen node is suspected", freezes.SUSPICION, "p50_ms")
+    yield row("One of them freezes, and is suspected", freezes.SUSPICION, "p50_ms")
     yield row("All have removed it", freezes.REMOVAL, "p50_ms")
     yield row("CPU time of an idle node", "idle", "cpu_ms_per_s")
     yield row("Packets of an idle node", "idle", "packets_per_s", DEFAULTS, f"{MEMBERLIST}'s defaults")

@@ -29,8 +29,10 @@ asio::awaitable<void> greet_members(muster::Node& node, muster::TypedNode& typed
 int hello(muster::config::Service& service) {
     muster::Node& node = service.node();
     muster::TypedNode typed{node};
-    const auto welcome = [&](const Greeting& from) {
-        return Greeting{node.address().host_port() + " welcomes " + from.text}; // the reply
+    const auto welcome = [&](const Greeting& from) -> asio::awaitable<Greeting> {
+        asio::steady_timer work{service.runtime().executor(), 10ms}; // stands for a database
+        co_await work.async_wait(asio::use_awaitable);
+        co_return Greeting{node.address().host_port() + " welcomes " + from.text}; // the reply
     };
     const auto handler = typed.receive<Greeting>("/user/hello", welcome).value();
     co_spawn(service.runtime().executor(), greet_members(node, typed), muster::log_uncaught);
