@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The traffic of `bench/run --only actors`, which is the same for every library.
+/// The recipients, sizes and pace of the messages that a benchmark sends.
 #include <cmath>
 #include <cstddef>
 #include <cstdint>

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# CAF 0.17 over muster. Built on request: by the stage `caf` of tests/run, and for the benchmarks.
+# CAF 0.17 over muster. Built on request, and by the stage `caf` of tests/run.
 caf_core = cpp.find_library('caf_core', required: false)
 # Later versions of CAF have another interface.
 has_caf = caf_core.found() and cpp.get_define('CAF_VERSION', prefix: '''
