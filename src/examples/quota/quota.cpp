@@ -31,8 +31,7 @@ asio::awaitable<std::string> ask_owner(muster::Node& node, muster::TypedNode& ty
             if (quota) co_return std::to_string(quota->left) + " left, says " + owner->address().host_port();
             failure = quota.error().message();
         }
-        asio::steady_timer pause{co_await asio::this_coro::executor, 100ms};
-        co_await pause.async_wait(use_awaitable);
+        co_await node.runtime().sleep_for(100ms);
     }
     co_return failure;
 }
@@ -61,8 +60,7 @@ asio::awaitable<void> accept_clients(muster::config::Service& service, muster::T
                      muster::log_uncaught);
         } else { // such as "too many open files", which passes when clients leave
             service.runtime().log().warning("quota.accept.failed", {}, {{"error", error.message()}});
-            asio::steady_timer pause{acceptor.get_executor(), 100ms};
-            co_await pause.async_wait(use_awaitable);
+            co_await service.runtime().sleep_for(100ms);
         }
     }
 }
