@@ -138,13 +138,22 @@ TEST_P(KeyRouteOfEach, StopKeepsWhatIsStoredAndShowStartsNothing) {
 }
 
 TEST_P(KeyRouteOfEach, EraseRemovesTheEntityItsStateAndItsReminders) {
-    add("a", 5, "request").value();
+    add("a", 5).value();
     EXPECT_EQ(show("a")["reminderCount"], 1);
     EXPECT_EQ(order("erase", "a")["erasedReminders"], 1);
     EXPECT_TRUE(store->row(scope(), "a").value().reminders.empty());
     EXPECT_EQ(add("a", 1).value(), 1);
     EXPECT_EQ(order("erase", "unknown")["erasedState"], false);
     EXPECT_FALSE(store->row(scope(), "unknown"));
+}
+
+TEST_F(KeyRoute, ARetryAfterAnEraseGetsNoReplyAndDoesNotRunAgain) {
+    add("a", 5, "request").value();
+    EXPECT_EQ(order("erase", "a")["erasedState"], true);
+    const result<int> retry = add("a", 5, "request");
+    ASSERT_FALSE(retry);
+    EXPECT_EQ(retry.error(), Errc::not_found);
+    EXPECT_EQ(add("a", 1, "another request").value(), 1);
 }
 
 TEST_P(KeyRouteOfEach, EraseWorksOnAStateThatDoesNotDecode) {

@@ -73,11 +73,8 @@ private:
         // Sends stay, because their senders have committed them.
         auto removing = remove_reminders(key, row);
         co_await std::move(removing);
-        if (counts_.kept_replies > 0) {
-            auto forgetting = remove_recent_replies(row);
-            co_await std::move(forgetting);
-        }
-        if (loaded.has_archived_replies) {
+        // Kept replies lose only their contents, so that a retry does not run again.
+        if (counts_.kept_replies > 0 || loaded.has_archived_replies) {
             CheckedTurnChanges changes{.changes = {.erases = true}, .erased_reply = erased_reply_record()};
             auto committing = row.commit(std::move(changes));
             co_await std::move(committing);

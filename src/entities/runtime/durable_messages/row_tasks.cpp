@@ -161,16 +161,6 @@ boost::asio::awaitable<void> resolve(EntityPort& entity, Row& row, RowWrites wri
     resolution.done(manifests);
 }
 
-boost::asio::awaitable<void> remove_recent_replies(Row& row) {
-    auto reading = row.read_recent_replies();
-    std::vector<StoredReminder> replies = co_await std::move(reading);
-    std::vector<ReminderChange> removals;
-    removals.reserve(replies.size());
-    for (StoredReminder& reply : replies) removals.push_back(removal_of(std::move(reply.name)));
-    auto writing = write_rows(row, RowWrites::InOneCommit, std::move(removals), {});
-    co_await std::move(writing);
-}
-
 boost::asio::awaitable<void> postpone_stored_messages(EntityPort& entity, Row& row, Error why,
                                                       std::optional<SenderSet> senders) {
     const WallTime now = entity.wall_now();

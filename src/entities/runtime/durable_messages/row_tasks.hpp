@@ -43,8 +43,6 @@ boost::asio::awaitable<void> write_rows(Row& row, RowWrites writes, std::vector<
 /// Calls `resolution.done` only on success.
 boost::asio::awaitable<void> resolve(EntityPort& entity, Row& row, RowWrites writes, Resolution resolution);
 
-boost::asio::awaitable<void> remove_recent_replies(Row& row);
-
 /// The entity has failed to start. So the store offers its due reminders and its senders' first sends again
 /// only after a pause, which grows as that after a failed attempt does. With `senders`, it reads no other.
 boost::asio::awaitable<void> postpone_stored_messages(EntityPort& entity, Row& row, Error why,
