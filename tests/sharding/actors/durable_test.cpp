@@ -421,19 +421,43 @@ TEST_F(DurableNodes, AMessageThatCannotArriveFailsItsTurn) {
     EXPECT_THAT(ask(clerks, "a", with<Add>("1")), FailsWith(Errc::mismatch, HasSubstr("same database")));
 }
 
-TEST_F(DurableNodes, ACommittedTellThatFindsNoRoomIsLoggedAndAnUndoneOneIsNot) {
-    durable.turn_timeout = 100s;
+/// The key "busy" takes no message for 70 s.
+class BusyJournal : public DurableNodes {
+protected:
+    BusyJournal() {
+        durable.turn_timeout = 100s;
+        play(large, [](Journal& self) { self.state.clear(); });
+        add_journals(1);
+        journals.at(0).tell("busy", with<Do>("70")).value();
+        while (journals.at(0).tell("busy", with<Add>(large))) run_for(10ms);
+    }
+    const std::string large = std::string(500'000, 'x');
+};
+
+TEST_F(BusyJournal, GetsACommittedTellHoweverLongThatWaitsButNoUndoneOne) {
     const auto tell = [](Journal& self) { self.actors().tell("busy", with<Add>("t")).value(); };
     play("!", tell);
     play("error", tell, application_error(1, "no"));
-    add_journals(1);
-    ASSERT_TRUE(journals.at(0).tell("busy", with<Do>("70")));
-    while (journals.at(0).tell("busy", with<Add>(std::string(500'000, 'x')))) run_for(10ms);
     EXPECT_FALSE(write("a", "error"));
     ASSERT_TRUE(write("a", "!"));
-    run_for(61s);
-    EXPECT_EQ(total("sharding.key.dropped_message"), 1);
+    run_for(80s);
+    EXPECT_EQ(total("sharding.key.dropped_message"), 0);
+    EXPECT_EQ(write("busy", ".").value(), "t.");
+}
+
+TEST_F(BusyJournal, FailsATellInItsTurnOnceTheQueueIsFullAndLogsWhatACommitAddsBeyondThat) {
+    const auto tell = [this](Journal& self) { self.actors().tell("busy", with<Add>(large)).value(); };
+    play("one", tell);
+    play("many", [&](Journal& self) {
+        for (int count = 0; count < 150; ++count) tell(self);
+    });
+    ASSERT_TRUE(write("a", "many"));
+    const auto dropped = total("sharding.key.dropped_message");
+    EXPECT_GT(dropped, 0);
     EXPECT_THAT(logged("sharding.key.dropped_message"), HasSubstr("name=probes key=busy during=add"));
+
+    EXPECT_THAT(write("a", "one"), FailsWith(Errc::limit_reached, HasSubstr("too many messages wait")));
+    EXPECT_EQ(total("sharding.key.dropped_message"), dropped);
 }
 
 TEST_F(DurableNodes, ASingletonTakesSendsOnlyWithoutAKeyAndKeepsItsRepliesInAMove) {

@@ -49,7 +49,20 @@ Instant PausedKeys::now() const {
 bool PausedKeys::is_paused(std::string_view key, bool interleaves) const {
     const std::scoped_lock lock{mutex_};
     const auto found = keys_.find(key);
-    return found != keys_.end() && (found->second.refuses_all || !interleaves);
+    return found != keys_.end() && found->second.refuses(interleaves);
+}
+
+bool PausedKeys::has_room(const Line& line, std::size_t bytes) const noexcept {
+    return fits_or_has_share(line.bytes() + bytes, waiting_bytes_ + bytes, paused_tell_bytes_max,
+                             reserve_beside(paused_tell_bytes_max));
+}
+
+bool PausedKeys::is_full_for(const detail::ActorRequest& request) const {
+    if (count_.load(std::memory_order_acquire) == 0) return false;
+    const std::scoped_lock lock{mutex_};
+    const auto found = keys_.find(request.key);
+    return found != keys_.end() && found->second.refuses(request.interleaves) &&
+           !has_room(found->second.waiting, waiting_bytes_of(request, {}));
 }
 
 void PausedKeys::pause(const BusyKey& notice) {
@@ -109,13 +122,11 @@ void PausedKeys::send(const detail::ActorRequest& request, const Slice& large,
 void PausedKeys::tell(detail::ActorRequest request, Caller caller, Slice large) {
     std::unique_lock lock{mutex_};
     const auto found = keys_.find(request.key);
-    if (found == keys_.end() || (request.interleaves && !found->second.refuses_all)) {
+    if (found == keys_.end() || !found->second.refuses(request.interleaves)) {
         lock.unlock();
         return send(request, large, request.timeout, std::move(caller));
     }
-    const std::size_t bytes = waiting_bytes_of(request, large);
-    if (!fits_or_has_share(found->second.waiting.bytes() + bytes, waiting_bytes_ + bytes,
-                           paused_tell_bytes_max, reserve_beside(paused_tell_bytes_max))) {
+    if (!has_room(found->second.waiting, waiting_bytes_of(request, large))) {
         group_->node().count("sharding.messages.refused.key_busy");
         return caller->complete(
             error_of(request.key, Errc::limit_reached, "64 MiB of tells wait for busy keys"));

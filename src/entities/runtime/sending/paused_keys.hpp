@@ -26,6 +26,8 @@ public:
     /// Passes the tell to the group once its key is not paused. `large` is empty, or its payload with
     /// margins.
     void tell(detail::ActorRequest request, Caller caller, Slice large = {});
+    /// Whether tell() would fail now, because too many bytes wait.
+    bool is_full_for(const detail::ActorRequest& request) const;
     /// Fails the waiting tells.
     void stop();
 
@@ -36,11 +38,14 @@ private:
     using Line = WaitingLine<std::shared_ptr<Waiting>>;
     struct Paused {
         explicit Paused(std::atomic<std::size_t>& total_bytes) noexcept : waiting(total_bytes) {}
+        bool refuses(bool interleaves) const noexcept { return refuses_all || !interleaves; }
+
         bool refuses_all = false;
         Line waiting;
     };
 
     bool is_paused(std::string_view key, bool interleaves) const;
+    bool has_room(const Line& line, std::size_t bytes) const noexcept;
     Instant now() const;
     void ask_for_room(const std::string& key, unsigned failures = 0);
     void on_room(const std::string& key, unsigned failures, const result<Answer>& answer);
