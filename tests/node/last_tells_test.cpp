@@ -191,7 +191,32 @@ TEST_P(LastTellsInMailboxes, TheEndOfTheirMailboxEndsTheWait) {
     EXPECT_EQ(handled_before_notice, 0);
 }
 
-TEST_P(LastTellsInMailboxes, AStuckMailboxDelaysTheNoticeOnlyUntilTheQuarantineAndKeepsThem) {
+TEST_P(LastTellsInMailboxes, TheNoticeWaitsBeyondTheQuarantineForASlowMailbox) {
+    kept.push_back(node(0).receive(results, counter(), on_executor()).value());
+    tell(bystander, jobs);
+    tell(leaver, jobs);
+    leave();
+    for (int second = 0; second < 2 * jobs && handled < jobs; ++second) {
+        world.run_for(1s);
+        ASSERT_FALSE(handled_before_notice);
+        ASSERT_EQ(executor.poll_one(), 1U);
+    }
+    expect_notice_right_after_last_tell();
+}
+
+TEST_P(LastTellsInMailboxes, LaterTellsOfOthersDoNotProlongTheWaitForAStuckMailbox) {
+    kept.push_back(node(0).receive(results, counter(), on_executor()).value());
+    kept.push_back(node(0).receive("/user/busy", counter(), on_worker()).value());
+    tell(leaver, jobs);
+    leave();
+    for (int round = 0; round < 110; ++round) {
+        ASSERT_EQ(node(bystander).tell(world[0].node->actor("/user/busy"), text("more")), TellResult::Queued);
+        world.run_for(100ms);
+    }
+    EXPECT_EQ(handled_before_notice, 0);
+}
+
+TEST_P(LastTellsInMailboxes, AStuckMailboxDelaysTheNoticeOnlyForAPeriodAndKeepsThem) {
     kept.push_back(node(0).receive(results, counter(), on_executor()).value());
     tell(leaver, jobs);
     world.leave(leaver);

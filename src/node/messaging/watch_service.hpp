@@ -2,11 +2,13 @@
 #pragma once
 /// WatchService: connects the watches of nodes and actors to the transport, the handlers and the membership.
 #include "actor_watches.hpp"
+#include "backlog_progress.hpp"
 #include "delivery_port.hpp"
 #include "net/timer_slot.hpp"
 #include "pending_watches.hpp"
 #include "watch_callbacks.hpp"
 #include "watches.hpp"
+#include <map>
 #include <memory>
 
 namespace muster {
@@ -35,7 +37,10 @@ public:
     /// As transport::NodeHooks::on_last_tell_delivered(). The watches end once `node` is removed as well,
     /// and the mailboxes have handled its tells.
     void on_last_tell_delivered(const UniqueAddress& node);
-    /// No further tell of this incarnation will be delivered. Its watches end, whatever mailboxes hold.
+    /// No further tell of this removed incarnation will be delivered. Its watches end once the mailboxes have
+    /// handled its tells, or are stuck.
+    void end_watches_once_handled(const UniqueAddress& node);
+    /// The same, but its watches end now, whatever mailboxes hold.
     void on_removed(const UniqueAddress& node);
     /// False if the tell is malformed or not from a member.
     bool on_watch_tell(const ReceivedTell& tell);
@@ -50,7 +55,7 @@ private:
     void begin(const std::shared_ptr<ActorWatch>& watch, const MembershipState& state);
     void begin_all(const PendingWatches::Released& watches, const MembershipState& state);
     void follow_leaves(std::span<const ClusterEvent> events);
-    void end_watches_once_handled(const UniqueAddress& node);
+    void poll_last_tells(const UniqueAddress& node);
     void notify(std::shared_ptr<ActorWatch> watch, ActorFate fate);
     std::optional<std::uint64_t> watched_handler(std::string_view path);
     std::uint64_t id_of(ActorLife& life);
@@ -70,9 +75,10 @@ private:
     PendingWatches pending_;
     net::TimerSlot pending_timer_;
     std::set<UniqueAddress> stopped_members_; ///< their last tell is delivered, and they await their removal
-    std::uint64_t watched_handlers_ = 0;      ///< the last id of an ActorLife
-    bool actor_watch_retries_ = false;        ///< its timer is set
-    bool actor_watch_repeats_ = false;        ///< its timer is set
+    std::map<UniqueAddress, BacklogProgress> leavers_; ///< removed, with tells in the mailboxes
+    std::uint64_t watched_handlers_ = 0;               ///< the last id of an ActorLife
+    bool actor_watch_retries_ = false;                 ///< its timer is set
+    bool actor_watch_repeats_ = false;                 ///< its timer is set
 };
 
 } // namespace muster
