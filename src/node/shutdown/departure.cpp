@@ -3,6 +3,7 @@
 
 #include "base/mutants.hpp"
 #include "last_senders.hpp"
+#include "node/messaging/open_calls.hpp"
 #include "wire/recipient_gate.hpp"
 #include <algorithm>
 #include <fmt/format.h>
@@ -111,18 +112,27 @@ void Departure::remove_task(ShutdownPhase phase, const std::string& name) {
     if (name != membership_task && name != departure_task) shutdown_->remove_task(phase, name);
 }
 
-std::optional<StoppingCall> Departure::call_of_this_thread(const Delivery::Port& port) {
+std::optional<StoppingCall> Departure::call_of_this_thread(const Delivery::Port& port,
+                                                           boost::asio::cancellation_slot awaiter) {
     std::optional<StoppingCall> call;
-    if (const std::shared_ptr<const NodeHandlers> handlers = port.handlers.lock())
-        handlers->for_each_mailbox([&call](const mail::Mailbox& mailbox) {
-            if (const auto position = mailbox.call_of_this_thread())
-                call = {mailbox.weak_from_this(), *position};
-        });
+    const std::shared_ptr<const NodeHandlers> handlers = port.handlers.lock();
+    if (!handlers) return call;
+    handlers->for_each_mailbox([&call](const mail::Mailbox& mailbox) {
+        if (const auto position = mailbox.call_of_this_thread()) call = {mailbox.weak_from_this(), *position};
+    });
+    if (!awaiter.is_connected()) return call;
+    handlers->mailboxes_with_calls.for_each([&call, awaiter](mail::Mailbox& mailbox) {
+        if (const auto position = static_cast<HandlerMailbox&>(mailbox).open_calls()->position_of(awaiter))
+            call = {.mailbox = mailbox.weak_from_this(), .position = *position, .is_suspended = true};
+    });
     return call;
 }
 
 void Departure::add_stopping_call(StoppingCall call) {
     call.since = runtime_.monotonic_now();
+    std::erase_if(stopping_calls_, [&call](const StoppingCall& earlier) {
+        return earlier.position == call.position && earlier.mailbox.lock() == call.mailbox.lock();
+    });
     if (stopping_calls_.size() < stopping_calls_max) stopping_calls_.push_back(std::move(call));
 }
 
@@ -345,16 +355,16 @@ net::Task<bool> Departure::work_off_follow_ups(Drain::Intake intake, End end) {
 
 // --- what is left
 
-bool Departure::is_in_stopping_call(const mail::Mailbox& mailbox) const {
-    return std::ranges::any_of(stopping_calls_,
-                               [&mailbox](const StoppingCall& call) { return call.runs_in(mailbox); });
+std::size_t Departure::stopping_calls_in(const mail::Mailbox& mailbox) const {
+    return static_cast<std::size_t>(std::ranges::count_if(
+        stopping_calls_, [&mailbox](const StoppingCall& call) { return call.runs_in(mailbox); }));
 }
 
 /// A call that awaits the leave is cancelled too, but is no loss.
 void Departure::cancel_calls() {
     if (!port_.has_ended_calls)
         port_.handlers.lock()->mailboxes_with_calls.for_each([this](const mail::Mailbox& mailbox) {
-            if (is_in_stopping_call(mailbox)) ++cancelled_stopping_calls_;
+            cancelled_stopping_calls_ += stopping_calls_in(mailbox);
         });
     messaging_.end_calls();
 }
@@ -363,7 +373,7 @@ void Departure::cancel_calls() {
 std::size_t Departure::unhandled_tells() const {
     std::size_t tells = dropped_own_tells_;
     port_.handlers.lock()->for_each_mailbox([&](const mail::Mailbox& mailbox) {
-        const bool counts_call = !mailbox.call_counts() && !is_in_stopping_call(mailbox);
+        const bool counts_call = !mailbox.call_counts() && stopping_calls_in(mailbox) == 0;
         tells += counts_call ? mailbox.unfinished() : mailbox.unhandled_tells();
     });
     port_.feeders.for_each([&tells](const mail::Mailbox& queue) { tells += queue.unhandled_tells(); });

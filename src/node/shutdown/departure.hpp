@@ -41,8 +41,10 @@ public:
     }
     void remove_task(ShutdownPhase phase, const std::string& name);
     void set_exit_deadline(Instant deadline) { budget_.emplace(config_, runtime_.monotonic_now(), deadline); }
-    /// Any thread. Empty unless this thread is in the call of a handler that has a mailbox.
-    static std::optional<StoppingCall> call_of_this_thread(const Delivery::Port& port);
+    /// Any thread. Empty unless this thread is in the call of a handler that has a mailbox. After its first
+    /// suspension, a call is known only by `awaiter`: the cancellation slot of what its coroutine awaits.
+    static std::optional<StoppingCall> call_of_this_thread(const Delivery::Port& port,
+                                                           boost::asio::cancellation_slot awaiter);
     void add_stopping_call(StoppingCall call);
     void on_published(const MembershipState& state);
 
@@ -115,7 +117,7 @@ private:
     /// The rounds also end when the node is downed or removed.
     End rounds_end() const;
     std::vector<const MailboxList*> mailbox_lists() const;
-    bool is_in_stopping_call(const mail::Mailbox& mailbox) const;
+    std::size_t stopping_calls_in(const mail::Mailbox& mailbox) const;
     void cancel_calls();
     std::size_t unhandled_tells() const;
     void log_unfinished_work() const;

@@ -52,10 +52,17 @@ Instant MailboxRound::awaited_until(Instant now) {
 }
 
 bool MailboxRound::is_awaited(const mail::Mailbox& mailbox, const Mark& mark, Instant now) const {
-    const auto waits_for_leave = [&](const StoppingCall& call) {
-        return now >= call.since + StoppingCall::patience && call.runs_in(mailbox);
-    };
-    return !mailbox.has_finished(mark.position) && std::ranges::none_of(stopping_calls_, waits_for_leave);
+    if (mailbox.has_finished(mark.position)) return false;
+    std::size_t stopping = 0;
+    for (const StoppingCall& call : stopping_calls_) {
+        if (now < call.since + StoppingCall::patience || !call.runs_in(mailbox)) continue;
+        if (!call.is_suspended) return false;
+        if (mail::Mailbox::is_not_after(call.position, mark.position)) ++stopping;
+    }
+    if (stopping == 0) return true;
+    const bool is_held_up =
+        mailbox.is_stalled() && mailbox.call_counts().value_or(mail::CallCounts{}).open <= stopping;
+    return !is_held_up && mailbox.unfinished_before(mark.position) > stopping;
 }
 
 /// The handler's rate is that on the marked tells.

@@ -19,7 +19,7 @@ namespace muster {
 
 /// A handler's call that has asked for the end of its node, and may be waiting for it.
 struct StoppingCall {
-    /// After this long the rounds no longer wait for its mailbox.
+    /// After this long the rounds no longer wait for it, nor for the tells that it holds up.
     static constexpr std::chrono::milliseconds patience{500};
 
     bool runs_in(const mail::Mailbox& other) const {
@@ -28,6 +28,7 @@ struct StoppingCall {
 
     std::weak_ptr<const mail::Mailbox> mailbox;
     std::uint64_t position = 0;
+    bool is_suspended = false; ///< its coroutine awaits the end, so its mailbox can run other calls
     Instant since{};
 };
 

@@ -143,6 +143,52 @@ protected:
 };
 INSTANTIATE_TEST_SUITE_P(On, CoroutinesOfAnEndingNode, all_places(), name_of_place);
 
+/// "stop" awaits the leave after its turn at the turnstile.
+class CoroutineThatLeaves : public CoroutinesOfAnEndingNode {
+protected:
+    void begin(const MailboxOptions& mailbox, const Texts& texts) {
+        start();
+        const auto handler = [this](const Delivery& message) -> awaitable<void> {
+            const bool stops = message.text() == "stop";
+            begun.emplace_back(message.text());
+            auto wait = turnstile.wait();
+            const result<void> released = co_await std::move(wait);
+            (released ? finished : cancelled).emplace_back(message.text());
+            if (!stops) co_return;
+            auto leaving = node(0).async_leave(use_awaitable);
+            static_cast<void>(co_await std::move(leaving));
+        };
+        registration = node(0).receive("/store", handler, here(mailbox)).value();
+        tell(1, texts);
+        run_for(20ms);
+        turnstile.release_one();
+        begin_leave();
+    }
+};
+INSTANTIATE_TEST_SUITE_P(On, CoroutineThatLeaves, all_places(), name_of_place);
+
+TEST_P(CoroutineThatLeaves, DoesNotHoldTheLeaveWhichStillWaitsForTheOtherCalls) {
+    begin({.calls_max = 2}, {"stop", "a", "b", "c"});
+    run_until_stopped(4s);
+    EXPECT_EQ(outcome, "left");
+    EXPECT_EQ(finished, (Texts{"stop", "a", "b", "c"}));
+    EXPECT_LT(leave_time, 25s);
+}
+
+TEST_P(CoroutineThatLeaves, MayHaveCompany) {
+    begin({.calls_max = 2}, {"stop", "stop"});
+    run_until_stopped(1s);
+    EXPECT_EQ(outcome, "left");
+    EXPECT_LT(leave_time, 15s);
+}
+
+TEST_P(CoroutineThatLeaves, FailsTheLeaveForATellThatItHoldsUp) {
+    begin({.calls_max = 1}, {"stop", "a"});
+    run_until_stopped();
+    EXPECT_THAT(outcome, testing::HasSubstr("1 confirmed tell"));
+    EXPECT_LT(leave_time, 15s);
+}
+
 TEST_P(CoroutinesOfAnEndingNode, AreWorkedOffByALeave) {
     start();
     serve(here());
