@@ -31,6 +31,7 @@ void Confirmations::begin(Call call, std::chrono::milliseconds timeout) {
     check(id, false);
     const auto found = calls->by_id.find(id);
     if (found == calls->by_id.end()) return;
+    calls->by_topic.emplace(found->second.request.topic, id);
     found->second.timer = services_.call_after(timeout, [weak = weak_from_this(), id] {
         if (const auto self = weak.lock()) self->check(id, true);
     });
@@ -55,6 +56,7 @@ void Confirmations::check(std::uint64_t id, bool is_last_time) {
         calls->by_awaited.emplace(call.awaited, call.request.topic, id);
         return;
     }
+    calls->by_topic.erase({call.request.topic, id});
     calls->by_id.erase(id);
 }
 
@@ -85,6 +87,15 @@ void Confirmations::check_each(std::vector<std::uint64_t> ids) {
     for (const std::uint64_t id : ids) check(id, false);
 }
 
+void Confirmations::check_topic(const std::string& topic) {
+    const std::shared_ptr<Calls> calls = calls_.lock();
+    if (!calls) return;
+    std::vector<std::uint64_t> ids;
+    const auto end = calls->by_topic.upper_bound({topic, last_id_});
+    for (auto at = calls->by_topic.lower_bound({topic, 0}); at != end; ++at) ids.push_back(at->second);
+    check_each(std::move(ids));
+}
+
 void Confirmations::check_all() {
     const std::shared_ptr<Calls> calls = calls_.lock();
     if (!calls) return;
@@ -95,7 +106,11 @@ void Confirmations::check_all_soon() {
     services_.post([self = shared_from_this()] { self->check_all(); });
 }
 
-/// Also notices what no input announces: a cancelled call or an ended subscription.
+void Confirmations::check_soon(std::string topic) {
+    services_.post([self = shared_from_this(), topic = std::move(topic)] { self->check_topic(topic); });
+}
+
+/// Also notices what no input announces, such as a cancelled call.
 void Confirmations::check_periodically(std::shared_ptr<Calls> calls) {
     auto again = [weak = weak_from_this(), calls = std::move(calls)] {
         const auto self = weak.lock();

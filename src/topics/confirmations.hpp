@@ -11,6 +11,7 @@
 #include <span>
 #include <string>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 namespace muster::topics {
@@ -32,6 +33,8 @@ public:
     // Any thread.
     void add(Request request, std::chrono::milliseconds timeout, Caller caller);
     void check_all_soon();
+    /// Checks the calls for `topic`, whose subscription has ended.
+    void check_soon(std::string topic);
 
     /// Checks the calls that wait for `member`. The Runtime's thread.
     void on_progress(const UniqueAddress& member);
@@ -53,12 +56,14 @@ private:
     struct Calls {
         std::map<std::uint64_t, Call> by_id;
         std::set<std::tuple<UniqueAddress, std::string, std::uint64_t>> by_awaited; ///< member, topic, id
+        std::set<std::pair<std::string, std::uint64_t>> by_topic;
     };
 
     void begin(Call call, std::chrono::milliseconds timeout);
     void check(std::uint64_t id, bool is_last_time);
     /// Checks the oldest call first.
     void check_each(std::vector<std::uint64_t> ids);
+    void check_topic(const std::string& topic);
     void check_all();
     void check_periodically(std::shared_ptr<Calls> calls);
 

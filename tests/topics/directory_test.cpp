@@ -321,6 +321,25 @@ TEST_F(TopicFlow, SubscriptionsOfSeveralUpdatesAreConfirmedWithoutThePeriodicChe
     EXPECT_TRUE(world.run_until([&] { return std::ranges::all_of(outcomes, is_confirmed); }, 500ms));
 }
 
+TEST_F(TopicFlow, TheEndOfASubscriptionFailsItsWaitingCallsAtOnce) {
+    world.network.run_for(1s);
+    world.cut({world.hosts[1]}, {world.hosts[0]});
+    keep(topics[1]->subscribe("kept", in_order()));
+    Registration ended = topics[1]->subscribe("ended", in_order()).value();
+    const Outcome other = subscribed(1, "kept");
+    const std::array outcomes{subscribed(1, "ended"), subscribed(1, "ended")};
+    world.network.run_for(10ms);
+    ASSERT_FALSE(outcomes[0]->has_value());
+
+    ended.end();
+    world.network.run_for(10ms);
+    for (const Outcome& outcome : outcomes) {
+        ASSERT_TRUE(outcome->has_value());
+        EXPECT_EQ(outcome->value().error(), Errc::not_found);
+    }
+    EXPECT_FALSE(other->has_value());
+}
+
 TEST_F(TopicFlow, ASubscriptionWaitsAgainForAMemberWhoseConfirmationHasEnded) {
     ASSERT_LT(world[1].unique_address(), world[2].unique_address());
     start(2);
