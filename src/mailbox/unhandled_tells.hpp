@@ -6,6 +6,7 @@
 /// All Origins of an incarnation share one count. A Block raises it for each run of consecutive letters from
 /// one Origin, and lowers it once the last of them is handled or dropped. A letter that moves to another
 /// Block or mailbox counts there first, so the count is never 0 in between.
+#include "base/sweep_threshold.hpp"
 #include "letters.hpp"
 #include <map>
 #include <memory>
@@ -20,11 +21,8 @@ public:
     std::shared_ptr<RunCount> count_of(const UniqueAddress& sender) {
         const std::scoped_lock lock{mutex_};
         if (const auto known = counts_.find(sender); known != counts_.end()) return known->second;
-        if (counts_.size() >= 2 * size_after_forgetting_) {
-            std::erase_if(
-                counts_, [](const auto& one) { return one.second.use_count() == 1 && is_zero(*one.second); });
-            size_after_forgetting_ = counts_.size();
-        }
+        sweep_.sweep_if_reached(
+            counts_, [](const auto& one) { return one.second.use_count() == 1 && is_zero(*one.second); });
         return counts_.emplace(sender, std::make_shared<RunCount>(0)).first->second;
     }
 
@@ -41,7 +39,7 @@ private:
 
     mutable std::mutex mutex_;
     std::map<UniqueAddress, std::shared_ptr<RunCount>> counts_;
-    std::size_t size_after_forgetting_ = 0;
+    SweepThreshold sweep_;
 };
 
 } // namespace muster::detail::mail

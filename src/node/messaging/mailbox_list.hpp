@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// MailboxList: finds a Dispatcher's mailboxes again when its node ends.
+#include "base/sweep_threshold.hpp"
 #include "mailbox/mailbox.hpp"
 #include <algorithm>
 #include <memory>
@@ -17,10 +18,7 @@ public:
 
     void add(std::weak_ptr<mail::Mailbox> mailbox) {
         const std::scoped_lock lock{mutex_};
-        if (mailboxes_.size() >= 2 * size_after_forgetting_) {
-            std::erase_if(mailboxes_, [](const auto& one) { return one.expired(); });
-            size_after_forgetting_ = mailboxes_.size();
-        }
+        sweep_.sweep_if_reached(mailboxes_, [](const auto& one) { return one.expired(); });
         mailboxes_.push_back(std::move(mailbox));
     }
 
@@ -52,7 +50,7 @@ private:
 
     mutable std::mutex mutex_;
     std::vector<std::weak_ptr<mail::Mailbox>> mailboxes_;
-    std::size_t size_after_forgetting_ = 0;
+    SweepThreshold sweep_;
 };
 
 } // namespace muster
