@@ -2,7 +2,6 @@
 #include "paused_recipients.hpp"
 
 #include "base/first_attempt.hpp"
-#include <algorithm>
 
 namespace muster::transport {
 
@@ -123,13 +122,8 @@ void PausedRecipients::tell_when_room(const Tell& tell, Outbox::Done done) {
     }
     waiting.call = std::make_shared<Call>(shares_, recipient, bytes, std::move(done));
     Calls::node_type call = one.extract(one.begin());
-    call.key() = add_ticket(tell.target_path);
+    call.key() = tickets_.add(tell.target_path);
     unsent_.insert(unsent_.end(), std::move(call));
-}
-
-PausedRecipients::Ticket PausedRecipients::add_ticket(std::string_view target) {
-    tickets_.emplace(wire::PathPattern{std::string{wire::handler_path_of(target)}}, next_ticket_);
-    return next_ticket_++;
 }
 
 result<void> PausedRecipients::when_room(RoomWaiter waiter) {
@@ -137,7 +131,7 @@ result<void> PausedRecipients::when_room(RoomWaiter waiter) {
     if (pause_of(waiter.recipient) == nullptr) return lane_.when_room(std::move(waiter));
     if (room_waiters_.size() >= TellRoute::room_waiters_max)
         return too_many_room_waiters(TellRoute::room_waiters_max);
-    room_waiters_.emplace(add_ticket(waiter.recipient), std::move(waiter.callback));
+    room_waiters_.emplace(tickets_.add(waiter.recipient), std::move(waiter.callback));
     return {};
 }
 
@@ -149,17 +143,6 @@ void PausedRecipients::send(const Waiting& waiting) {
 
 void PausedRecipients::release(const Waiting& waiting) {
     lifeline_.post_callback([call = waiting.call] { call->release(); });
-}
-
-std::vector<PausedRecipients::Ticket> PausedRecipients::take_resumed(const wire::ChangedPatterns& changed) {
-    std::vector<Ticket> resumed;
-    changed.for_each_in(tickets_, [&](auto ticket) {
-        if (pause_of(ticket->first.path) != nullptr) return;
-        resumed.push_back(ticket->second);
-        tickets_.erase(ticket);
-    });
-    std::ranges::sort(resumed); // several paths may lead to one mailbox
-    return resumed;
 }
 
 bool PausedRecipients::update_rules(const wire::PauseRules& rules, const wire::ChangedPatterns& changed) {
@@ -174,7 +157,8 @@ bool PausedRecipients::update_rules(const wire::PauseRules& rules, const wire::C
                                      ++ended;
                              });
 
-    const std::vector<Ticket> tickets = take_resumed(changed);
+    const std::vector<Ticket> tickets =
+        tickets_.take_resumed(changed, [this](std::string_view path) { return pause_of(path) != nullptr; });
     for (const Ticket ticket : tickets)
         for (Calls* const calls : {&sent_, &unsent_}) {
             Calls::node_type call = calls->extract(ticket);
@@ -204,7 +188,7 @@ std::size_t PausedRecipients::drop_waiting(TellResult result) {
         lifeline_.post_callback([call = waiting.call, result] { call->set_result(result); });
     dropped.merge(sent_);
     dropped.merge(unsent_);
-    std::erase_if(tickets_, [&](const auto& ticket) { return dropped.contains(ticket.second); });
+    tickets_.drop_if([&](Ticket ticket) { return dropped.contains(ticket); });
     for (const auto& [ticket, waiting] : dropped) release(waiting);
     return unsent;
 }

@@ -8,6 +8,7 @@
 /// its call completes, so the lane accepts the tell beyond the lane's own limits.
 #include "lane_queue.hpp"
 #include "pause_filter.hpp"
+#include "waiting_tickets.hpp"
 #include "wire/rule_changes.hpp"
 #include <map>
 
@@ -51,14 +52,10 @@ private:
         std::shared_ptr<Call> call;
     };
 
-    /// Numbers the calls and the room waiters in the order in which they began to wait.
-    using Ticket = std::uint64_t;
+    using Ticket = WaitingTickets::Ticket;
     using Calls = std::map<Ticket, Waiting>;
 
     // Under mutex_:
-    Ticket add_ticket(std::string_view target);
-    /// Removes the tickets that `changed` covers and whose paths are not paused. Returns them in order.
-    std::vector<Ticket> take_resumed(const wire::ChangedPatterns& changed);
     void count_refusal(std::string_view path);
     /// Null if `target` is not paused.
     const wire::PathPattern* pause_of(std::string_view target) const noexcept;
@@ -76,9 +73,7 @@ private:
     Calls sent_; ///< by send_waiting()
     Calls unsent_;
     std::map<Ticket, UniqueFunction<void()>> room_waiters_; ///< at most TellRoute::room_waiters_max
-    /// Of those three, by the path of the handler.
-    std::multimap<wire::PathPattern, Ticket, wire::PatternOrder> tickets_;
-    Ticket next_ticket_ = 0;
+    WaitingTickets tickets_;                                ///< of those three
 };
 
 } // namespace muster::transport
