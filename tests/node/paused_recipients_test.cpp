@@ -482,6 +482,36 @@ TEST_F(PausedRecipient, StaysPausedForMinutesAndAcrossAReconnectWithoutAFault) {
     catch_up(slow);
 }
 
+TEST_F(PausedRecipient, ResumesAloneBeforeDuringAndAfterALossOfTheConnection) {
+    start();
+    for (int i = 0; i < 5; ++i) {
+        Slow& slow = add_slow("/slow" + std::to_string(i));
+        slow.tell_bytes = 16 * kib; // a stalled mailbox raises its bound in tells, but not that in bytes
+        ASSERT_TRUE(fill(slow));
+        async_tell(slow);
+    }
+    const auto expect_resumed = [&](std::size_t count) {
+        world->run_for(2s);
+        for (std::size_t i = 0; i < slows.size(); ++i) {
+            EXPECT_EQ(slows[i].completions, std::vector<Errc>(i < count ? 1 : 0)) << i << " of " << count;
+            EXPECT_EQ(tell(slows[i]), i < count ? 1U : 0U) << i << " of " << count;
+        }
+    };
+    catch_up(slows[0]);
+    expect_resumed(1);
+
+    slows[1].executor.poll();
+    world->run_for(1ms); // the change of its rule is under way
+    world->reset_connections(0, 1);
+    slows[2].executor.poll();
+    expect_resumed(3);
+    EXPECT_EQ(metric(0, "transport.sessions.resumed"), 1);
+
+    catch_up(slows[3]);
+    expect_resumed(4);
+    for (Slow& slow : slows) catch_up(slow);
+}
+
 TEST_F(PausedRecipient, ResumesWhenItsRegistrationEnds) {
     Slow& slow = start_paused();
     slow.registration.end();

@@ -3,6 +3,9 @@
 #include "../harness.hpp"
 #include "../raw_peer.hpp"
 #include "transport/link/handshake.hpp"
+#include "wire/pause_rules.hpp"
+#include <array>
+#include <random>
 
 namespace muster::test {
 namespace {
@@ -95,6 +98,34 @@ TEST_P(BadSessionPeer, ThatPausesTooManyRecipientsEndsTheSessionAndItsPauses) {
         raw.send(wire::PauseRule{wire::PauseRule::Effect::Paused, false, "/" + std::to_string(i)});
     expect_violation("too many recipients");
     EXPECT_EQ(tell(), TellResult::Queued);
+}
+
+TEST_P(BadSessionPeer, ThatRepeatsAndReversesItsRulesPausesWhatTheyFinallySay) {
+    using enum wire::PauseRule::Effect;
+    const std::array<wire::PathPattern, 6> patterns{
+        {{"/", true}, {"/a/", true}, {"/a/b/", true}, {"/a/b"}, {"/a/b/c"}, {"/d"}}};
+    receive_a_tell();
+    std::mt19937 random{1}; // NOLINT(bugprone-random-generator-seed)
+    wire::PauseRules rules;
+    for (int update = 0; update < 200; ++update) {
+        for (auto left = random() % 4; left != 0; --left) {
+            const wire::PathPattern& pattern = patterns.at(random() % patterns.size());
+            const auto effect = std::array{None, Paused, Exception}.at(random() % 3);
+            raw.send(wire::PauseRule{effect, pattern.is_prefix, pattern.path});
+            if (effect == None)
+                rules.erase(pattern);
+            else
+                rules[pattern] = effect == Paused;
+        }
+        raw.send(wire::ApplyRules{});
+        run_for(10ms);
+        for (const char* const target : {"/a/b", "/a/b/c", "/a/b/x", "/a/x", "/d", "/x"}) {
+            const auto* const rule = wire::match_pattern(rules, target);
+            ASSERT_EQ(own->transport->tell(at_port(port).self.address(), {.target_path = target}),
+                      rule != nullptr && rule->second ? TellResult::Full : TellResult::Queued)
+                << target << " after update " << update;
+        }
+    }
 }
 
 TEST_P(BadSessionPeer, ThatAcknowledgesBackwardsEndsTheSession) {
