@@ -74,7 +74,7 @@ void EventPublisher::deliver_all() {
 }
 
 void EventPublisher::when_up(UpWaiter waiter) {
-    up_sweep_.sweep_if_reached(up_waiters_, [](const UpWaiter& one) { return one.pending->is_over(); });
+    std::erase_if(up_waiters_, [](const UpWaiter& one) { return one.pending->is_over(); });
     up_waiters_.push_back(std::move(waiter));
     complete_up_waiters();
 }

@@ -2,7 +2,6 @@
 #pragma once
 /// EventPublisher passes the states and events of the core to the node's event bus, in their order and
 /// outside the core's input. Callers of async_up learn that the node is Up after the subscribers.
-#include "base/sweep_threshold.hpp"
 #include "cluster/core/core.hpp"
 #include "net/runtime_gate.hpp"
 #include "net/timer_slot.hpp"
@@ -66,9 +65,8 @@ private:
     const Listener listener_;
     ClusterEventBus bus_;
     std::deque<Publication> publications_;
-    std::size_t held_ = 0; ///< the last so many of them
-    std::list<UpWaiter> up_waiters_;
-    SweepThreshold up_sweep_; ///< erases cancelled waiters
+    std::size_t held_ = 0;           ///< the last so many of them
+    std::list<UpWaiter> up_waiters_; ///< cancelled ones go when another one comes
     net::Notifier released_;
     net::TimerSlot timer_;
 };
