@@ -445,6 +445,23 @@ TEST_F(BusyJournal, GetsACommittedTellHoweverLongThatWaitsButNoUndoneOne) {
     EXPECT_EQ(write("busy", ".").value(), "t.");
 }
 
+TEST_F(BusyJournal, GetsMoreCommittedTellsThanMayWaitForItsShard) {
+    constexpr int tells = 120;
+    const std::string counted(large.size(), 'y');
+    const auto handled = std::make_shared<int>(0);
+    play(counted, [handled](Journal& self) {
+        self.state.clear();
+        ++*handled;
+    });
+    play("many", [counted](Journal& self) {
+        for (int count = 0; count < tells; ++count) self.actors().tell("busy", with<Add>(counted)).value();
+    });
+    ASSERT_TRUE(write("a", "many"));
+    run_for(100s);
+    EXPECT_EQ(total("sharding.key.dropped_message"), 0);
+    EXPECT_EQ(*handled, tells);
+}
+
 TEST_F(BusyJournal, FailsATellInItsTurnOnceTheQueueIsFullAndLogsWhatACommitAddsBeyondThat) {
     const auto tell = [this](Journal& self) { self.actors().tell("busy", with<Add>(large)).value(); };
     play("one", tell);

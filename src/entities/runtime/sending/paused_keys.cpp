@@ -22,6 +22,14 @@ std::size_t waiting_bytes_of(const detail::ActorRequest& request, const Slice& l
            request.trace_context.size();
 }
 
+std::pair<Tell, Margins> routed_tell_of(const detail::ActorRequest& request, const Slice& large) {
+    Tell tell{.manifest = request.manifest,
+              .payload = payload_of(request.payload),
+              .trace_context = payload_of(request.trace_context)};
+    const Margins margins = use_large_payload(tell, large);
+    return {tell, margins};
+}
+
 } // namespace
 
 /// Only its line owns it.
@@ -87,23 +95,30 @@ void PausedKeys::ask_for_room(const std::string& key, unsigned failures) {
                          Router::Urgency::Urgent);
 }
 
+void PausedKeys::ask_again(const std::string& key, unsigned failures) {
+    const auto again = [weak = weak_from_this(), key, failures] {
+        if (const auto self = weak.lock()) self->ask_for_room(key, failures + 1);
+    };
+    group_->node().call_after(room_back_off.after(failures), again).detach();
+}
+
 void PausedKeys::on_room(const std::string& key, unsigned failures, const result<Answer>& answer) {
-    if (!answer && (answer.error() == Errc::timed_out || answer.error() == Errc::limit_reached)) {
-        const auto again = [weak = weak_from_this(), key, failures] {
-            if (const auto self = weak.lock()) self->ask_for_room(key, failures + 1);
-        };
-        return group_->node().call_after(room_back_off.after(failures), again).detach();
-    }
+    if (!answer && (answer.error() == Errc::timed_out || answer.error() == Errc::limit_reached))
+        return ask_again(key, failures);
     const Instant time = now();
+    const std::size_t shard = shard_of_key(key, group_->options().count);
     // Under the lock, so that no later tell overtakes them.
     const std::scoped_lock lock{mutex_};
     const auto found = keys_.find(key);
     if (found == keys_.end()) return;
-    for (const auto& waiting : found->second.waiting.take_all()) {
-        if (!waiting->caller->is_over())
-            send(waiting->request, waiting->large,
-                 std::chrono::ceil<std::chrono::milliseconds>(waiting->deadline - time),
-                 std::move(waiting->caller));
+    for (Line& line = found->second.waiting; !line.empty(); line.take(line.begin())) {
+        Waiting& next = *line.front();
+        if (next.caller->is_over()) continue;
+        // More may wait for a key than for its shard, so the rest stays here.
+        if (group_->router().is_line_full_for(shard, key, routed_tell_of(next.request, next.large).first))
+            return ask_again(key, failures);
+        send(next.request, next.large, std::chrono::ceil<std::chrono::milliseconds>(next.deadline - time),
+             std::move(next.caller));
     }
     keys_.erase(found);
     count_ = keys_.size();
@@ -111,10 +126,7 @@ void PausedKeys::on_room(const std::string& key, unsigned failures, const result
 
 void PausedKeys::send(const detail::ActorRequest& request, const Slice& large,
                       std::chrono::milliseconds timeout, Caller caller) const {
-    Tell tell{.manifest = request.manifest,
-              .payload = payload_of(request.payload),
-              .trace_context = payload_of(request.trace_context)};
-    const Margins margins = use_large_payload(tell, large);
+    const auto [tell, margins] = routed_tell_of(request, large);
     group_->router().tell_when_room(shard_of_key(request.key, group_->options().count), request.key, tell,
                                     timeout, std::move(caller), margins);
 }

@@ -48,6 +48,7 @@ private:
     bool has_room(const Line& line, std::size_t bytes) const noexcept;
     Instant now() const;
     void ask_for_room(const std::string& key, unsigned failures = 0);
+    void ask_again(const std::string& key, unsigned failures);
     void on_room(const std::string& key, unsigned failures, const result<Answer>& answer);
     void on_timeout(const std::weak_ptr<Waiting>& tell);
     void send(const detail::ActorRequest& request, const Slice& large, std::chrono::milliseconds timeout,

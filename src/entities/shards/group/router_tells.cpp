@@ -80,11 +80,20 @@ bool Router::waits_for_lane(const Path& path, const Outgoing& out, Duration time
 }
 
 /// As with the buffer, a shard takes no more than it leaves for the others.
-bool Router::enlist(Shard shard, Traffic& traffic, const Outgoing& out, Caller& caller) {
-    const std::size_t bytes = bytes_of(out.key, out.tell);
+bool Router::may_wait(const Traffic& traffic, std::size_t bytes) const noexcept {
     const std::size_t all = waiting_bytes_ + bytes;
     const std::size_t share = paths_.size() == 1 || traffic.tells.empty() ? 0 : traffic.tells.bytes() + bytes;
-    if (all > bytes && !has_share(share, all, waiting_bytes_max)) return false; // one tell may have any size
+    return all == bytes || has_share(share, all, waiting_bytes_max); // one tell may have any size
+}
+
+bool Router::is_line_full_for(std::size_t shard, std::string_view key, const Tell& message) const {
+    const std::scoped_lock lock{mutex_of(shard)};
+    const Traffic* const traffic = paths_[shard].traffic.get();
+    return traffic != nullptr && !traffic->tells.empty() && !may_wait(*traffic, bytes_of(key, message));
+}
+
+bool Router::enlist(Shard shard, Traffic& traffic, const Outgoing& out, Caller& caller) {
+    if (!may_wait(traffic, bytes_of(out.key, out.tell))) return false;
     note_busy(shard, traffic); // first, because the loop forgets the deadlines while no shard is busy
     traffic.tells_by_key.add(party_named(out.key));
     traffic.tells.emplace(traffic.tells.end(), out, std::move(caller));
