@@ -19,14 +19,14 @@ unsigned ticks_until_growth(StallGrowth& growth, std::uint64_t activity) {
     return ticks;
 }
 
-TEST(StallGrowthRule, EachStallMustLastTwiceAsLongUpToAMinute) {
+TEST(StallGrowthRule, EachStallMustLastTwiceAsLong) {
     StallGrowth growth;
     std::vector<unsigned> stalls;
     for (std::uint64_t activity = 0; activity < 8; ++activity) {
         EXPECT_FALSE(growth.tick(activity, 100));
         stalls.push_back(ticks_until_growth(growth, activity));
     }
-    EXPECT_THAT(stalls, testing::ElementsAre(1, 2, 4, 8, 16, 32, 60, 60));
+    EXPECT_THAT(stalls, testing::ElementsAre(1, 2, 4, 8, 16, 32, 64, 128));
     EXPECT_EQ(growth.tells(), 200U);
 }
 
@@ -44,6 +44,15 @@ TEST(StallGrowthRule, AStallThatEndsByItselfTakesTheGrowthBack) {
     EXPECT_EQ(growth.tells(), 200U);
     growth.tick(3, 100);
     EXPECT_EQ(growth.tells(), 0U);
+}
+
+TEST(StallGrowthRule, RecurringStallsOfAnyLengthStopRaisingTheAllowance) {
+    for (const int stall_ticks : {5, 65, 700}) {
+        StallGrowth growth;
+        for (std::uint64_t activity = 0; activity < 12; ++activity)
+            for (int tick = 0; tick <= stall_ticks; ++tick) growth.tick(activity, 100);
+        EXPECT_EQ(growth.tells(), 0U) << stall_ticks;
+    }
 }
 
 /// The parameter says whether the handlers run on a worker.
