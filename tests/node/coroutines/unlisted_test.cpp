@@ -226,7 +226,7 @@ TEST_F(CallsWithoutALetter, KeepTheLimitAndTheEndOfEachHandlerInOneBatch) {
 }
 
 /// The flood needs 400 ms. Its tells wait at their senders, and not in front of the ask of another node.
-TEST_F(CallsWithoutALetter, LetABystanderPassAFloodToManyHandlers) {
+TEST_F(CallsWithoutALetter, LetABystanderPassAFloodWithoutIoLoops) {
     start();
     int handled = 0;
     const auto computes = [&](const Delivery&) -> awaitable<void> {
