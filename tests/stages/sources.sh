@@ -45,19 +45,23 @@ stage_checks() {
 }
 
 # No other stage of CI compiles fuzz_http and fuzz_toml. The tests of wire show which headers a user of the archive must include.
-sources_alone=("$checks/sources_alone.py" "$root" build-alone --always tests/fuzz --always tests/wire)
+sources_alone=("$checks/sources_alone.py" "$root" build-alone)
+always_alone=("${sources_alone[@]}" --since HEAD --always tests/fuzz --always tests/wire)
 if [ "$tier" = full ]; then sources_alone+=(--all); fi
 
 # ccache keeps the results of the work ahead.
 ahead_includes() {
     make_plain && "$checks/includes.py" build-plain
-    make_alone && "${sources_alone[@]}"
+    make_alone && "${always_alone[@]}"
 }
 stage_includes() {
     counted includes-self-test "$checks/includes_test.py"
     need plain && counted includes "$checks/includes.py" build-plain
-    need alone && counted sources-alone "${sources_alone[@]}"
+    need alone && counted always-alone "${always_alone[@]}"
 }
+
+# A source takes about 5 s, so a large change would take a third of CI's time.
+stage_sources-alone() { need alone && counted sources-alone "${sources_alone[@]}"; }
 
 # Every header that is installed compiles alone and twice in one file. (Objects, not -fsyntax-only: those ccache keeps.)
 stage_headers() {
