@@ -60,6 +60,20 @@ TEST(Service, StopsWithinItsExitDeadlineBesideAnOpenResponder) {
     EXPECT_EQ(service.runtime().metrics().value("node.drain.unfinished.responders"), 1);
 }
 
+TEST(Service, GivesALeaveThatNoStopHasBegunItsExitDeadline) {
+    Service service = Service::start(quiet_config({"--exit-deadline", "2s"})).value();
+    const auto leave_and_hang = [&](const Delivery&) -> boost::asio::awaitable<void> {
+        service.node().leave();
+        co_await service.runtime().sleep_for(std::chrono::hours{1});
+    };
+    const Registration handler = service.node().receive("/hang", leave_and_hang).value();
+    service.node().on_member_up([&] { service.node().tell(service.node().actor("/hang"), {}); });
+    const Instant began = service.runtime().monotonic_now();
+    EXPECT_EQ(service.run(), static_cast<int>(ExitCode::LeaveUnfinished));
+    EXPECT_LT(service.runtime().monotonic_now() - began,
+              service.config().node.daemon.shutdown_time_max() / 2);
+}
+
 TEST(Service, GoesOnAndLeavesAfterACompletionHasThrown) {
     Service service = Service::start(quiet_config()).value();
     service.node().on_member_up([&] {

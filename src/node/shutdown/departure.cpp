@@ -93,6 +93,8 @@ void Departure::begin(ShutdownReason reason) {
         if (reason == ShutdownReason::Downed) membership_->on_downed(*shutdown_);
         return;
     }
+    if (!budget_ && leave_time_ && is_leave(reason))
+        set_exit_deadline(runtime_.monotonic_now() + *leave_time_);
     if (!budget_) budget_.emplace(config_, runtime_.monotonic_now());
     if (is_leave(reason) && transport_control_ != nullptr && !MUSTER_MUTANT(leave_not_flushed)) {
         flush_ = std::make_shared<LeaveFlush>(*transport_control_);

@@ -41,6 +41,7 @@ public:
     }
     void remove_task(ShutdownPhase phase, const std::string& name);
     void set_exit_deadline(Instant deadline) { budget_.emplace(config_, runtime_.monotonic_now(), deadline); }
+    void set_leave_time(Duration time) noexcept { leave_time_ = time; }
     /// Any thread. Empty unless this thread is in the call of a handler that has a mailbox. After its first
     /// suspension, a call is known only by `awaiter`: the cancellation slot of what its coroutine awaits.
     static std::optional<StoppingCall> call_of_this_thread(const Delivery::Port& port,
@@ -135,6 +136,7 @@ private:
     net::Notifier phase_changed_;
     net::TaskGroup service_waits_;
 
+    std::optional<Duration> leave_time_;
     std::optional<LeaveBudget> budget_; ///< set by the beginning at the latest
     Duration later_tasks_{};            ///< as in LeaveBudget::rounds_end()
     std::optional<HeldPhase> held_;
