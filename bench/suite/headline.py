@@ -14,7 +14,7 @@ from .markdown import figure, table
 Result = dict[str, Any]
 Row = list[str]
 
-_DETECTION_NODES, _GOSSIP_NODES = 10, 100
+_NODES = 10  # on two cores, 100 nodes of memberlist give no reliable rate of updates
 _LAN_ROUND_TRIP_MS = 0.2
 
 
@@ -25,21 +25,19 @@ def _row(title: str, own: Sequence[float], peer_name: str, peer: Sequence[float]
 
 
 def _of_clusters(result: Result) -> Iterator[Row]:
-    def row(title: str, measurement: str, key: str, tuning: str = EQUAL_PACKETS, peer_name: str = MEMBERLIST,
-            nodes: int = _DETECTION_NODES) -> Row:
-        own, peer = (report.outcome_of(result, setup, nodes, measurement)
+    def row(title: str, measurement: str, key: str, tuning: str = EQUAL_PACKETS, peer_name: str = MEMBERLIST) -> Row:
+        own, peer = (report.outcome_of(result, setup, _NODES, measurement)
                      for setup in (Setup(MUSTER, DEFAULTS), Setup(MEMBERLIST, tuning)))
         if not own or not peer:
-            raise ValueError(f"the README needs clusters of {nodes} nodes")
+            raise ValueError(f"the README needs clusters of {_NODES} nodes")
         return [title, report.cell(own, key), f"{peer_name}: {report.cell(peer, key)}"]
 
-    yield row(f"A join reaches {_DETECTION_NODES} nodes", changes.JOINS, "p50_ms")
+    yield row(f"A join reaches {_NODES} nodes", changes.JOINS, "p50_ms")
     yield row("One of them freezes, and is suspected", freezes.SUSPICION, "p50_ms")
     yield row("All have removed it", freezes.REMOVAL, "p50_ms")
     yield row("CPU time of an idle node", "idle", "cpu_ms_per_s")
     yield row("Packets of an idle node", "idle", "packets_per_s", DEFAULTS, f"{MEMBERLIST}'s defaults")
-    yield row(f"Updates that reach {_GOSSIP_NODES} nodes", updates.NAME, "per_s", BROADCASTS,
-              f"{MEMBERLIST}'s broadcasts", _GOSSIP_NODES)
+    yield row(f"Updates that reach {_NODES} nodes", updates.NAME, "per_s", BROADCASTS, f"{MEMBERLIST}'s broadcasts")
 
 
 def _of_messages(result: Result) -> Iterator[Row]:
@@ -72,7 +70,7 @@ _ROWS = {clusters.NAME: _of_clusters, messages.NAME: _of_messages, links.NAME: _
 def _trials(result: Result) -> int:
     if result["question"] != clusters.NAME:
         return int(result["method"]["rounds"])
-    return min((int(outcome["figures"]["samples"]) for run in result["runs"] if run["nodes"] == _DETECTION_NODES
+    return min((int(outcome["figures"]["samples"]) for run in result["runs"] if run["nodes"] == _NODES
                 for name, outcome in run["measurements"].items()
                 if name in (*freezes.NAMES, changes.JOINS) and "figures" in outcome), default=0)
 
