@@ -608,9 +608,9 @@ class Tables(unittest.TestCase):
                          'Medians of 3 trials', '0.2.2 of May 2020'):
             self.assertIn(expected, text)
 
-    def test_the_readme_needs_its_sizes(self):
-        del self.result['runs'][4:]
-        self.assertRaisesRegex(ValueError, 'clusters of 100 nodes', headline.figures, {'clusters': self.result})
+    def test_the_readme_needs_its_size(self):
+        del self.result['runs'][:4]
+        self.assertRaisesRegex(ValueError, 'clusters of 10 nodes', headline.figures, {'clusters': self.result})
 
     def test_a_row_has_ranges_and_trials_and_flags_full_cores(self):
         text = report.details(self.result)
