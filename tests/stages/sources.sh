@@ -44,8 +44,9 @@ stage_checks() {
     wait
 }
 
-# No other stage of CI compiles fuzz_http and fuzz_toml. The tests of wire show which headers a user of the archive must include.
 sources_alone=("$checks/sources_alone.py" "$root" build-alone)
+# No other stage of CI compiles fuzz_http and fuzz_toml. The tests of wire show which headers a user of the archive must include.
+# --since HEAD adds only the sources with uncommitted changes.
 always_alone=("${sources_alone[@]}" --since HEAD --always tests/fuzz --always tests/wire)
 if [ "$tier" = full ]; then sources_alone+=(--all); fi
 
