@@ -31,10 +31,10 @@ enum Feature : std::uint64_t {
     feature_deltas = 1U << 6U,         ///< takes DeltaEnvelope
     feature_beats = 1U << 7U,          ///< takes Beat, SilenceCheck and SilenceVote
     feature_fast_failover = 1U << 8U,  ///< is offered, and stands for nothing
-    feature_questions = 1U << 9U, ///< takes InternedTell with numbered texts (src/doc/wire.md, Questions)
-    feature_traces = 1U << 10U,   ///< takes TracedTell
-    feature_sessions = 1U << 11U, ///< acknowledges tells and resumes after a reconnect
-    feature_votes = 1U << 12U,    ///< takes VoteRequest and VoteReply
+    feature_questions = 1U << 9U,      ///< is offered, and stands for nothing
+    feature_traces = 1U << 10U,        ///< takes TracedTell
+    feature_sessions = 1U << 11U,      ///< acknowledges tells and resumes after a reconnect
+    feature_votes = 1U << 12U,         ///< takes VoteRequest and VoteReply
     feature_cluster_identity = 1U << 13U, ///< takes ClusterProbe, ClusterInfo and ClusterYield
     feature_bootstrap = 1U << 14U,        ///< takes BootstrapRequest, BootstrapCommit and BootstrapRelease
     feature_compact_tells = 1U << 16U,    ///< takes CompactTell in sessions, and text credit in Ack

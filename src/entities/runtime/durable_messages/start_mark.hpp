@@ -5,8 +5,8 @@
 /// replaces the mark, and a host that still finds the mark counts a failed start (internals/actors.md,
 /// Failures).
 ///
-/// The mark is a postponement with a fixed error text, so earlier releases read it. A first mark counts no
-/// failure, and no mark changes when the message is due. These functions do no I/O.
+/// The mark is a postponement with a fixed error text, so it needs no format of its own. A first mark counts
+/// no failure, and no mark changes when the message is due. These functions do no I/O.
 #include "stored_row.hpp"
 
 namespace muster::sharding {
