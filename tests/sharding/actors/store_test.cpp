@@ -377,6 +377,20 @@ TEST_F(Stored, WithAnIntervalOnlyAChangedStateIsSavedAndAlsoAtEveryStop) {
     EXPECT_EQ(calls[Kind::Save], 4);
 }
 
+TEST_F(Stored, WithoutAnIntervalOnlySaveWritesAndItWritesTheStateAsItIs) {
+    options.idle_timeout = 1s;
+    define("half", [](Probe& self) {
+        self.state += 'h';
+        throw std::runtime_error{"told to throw"};
+    });
+    form(1);
+    ASSERT_FALSE(run("a", "half"));
+    ASSERT_TRUE(run("a", "save"));
+    ASSERT_TRUE(add("a", "draft"));
+    run_for(2s);
+    EXPECT_EQ(state_of("a"), "hs");
+}
+
 TEST_F(Stored, AStateThatCannotBeSavedAtAStopIsKeptUntilItCan) {
     options.save_interval = 1s;
     options.idle_timeout = 100ms;
