@@ -63,10 +63,14 @@ void EntityContext::remind_every(std::string_view name, const Message& message,
 /// It sees that turn's changes, even those that are not saved. The changes of a turn that fails stay in
 /// `state`, unless the type has OnFailure::Restart.
 ///
-/// If on_start throws or times out, the waiting asks fail with the cause, and the waiting tells are dropped
-/// and counted. The next message tries again. A load that the store fails is repeated, and no entity starts
-/// without its stored state. An exception of on_stop is logged, and the state still moves. There is no
-/// on_stop in a crash or after a failure.
+/// If a start fails, as when on_start throws or times out, the waiting asks fail with the cause. The waiting
+/// tells keep their order, and the start is repeated for them after 100 ms, doubling up to 5 s, or at once
+/// for an ask. They wait for as long as the store is away. After any other failure they are dropped and
+/// counted once the starts on one host have failed for a minute, or if 512 MiB wait for the type on that
+/// loop. No entity starts without its stored state.
+///
+/// An exception of on_stop is logged, and the state still moves. There is no on_stop in a crash or after a
+/// failure.
 ///
 /// An entity moves only between its turns. On the new host it starts with its next message, or at once if it
 /// has timers. The messages to a stopping entity wait for its successor. So its on_stop must not await an ask

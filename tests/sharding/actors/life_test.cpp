@@ -31,14 +31,114 @@ TEST_F(Life, AStartHookThatThrowsOrHangsFailsTheWaitingAsksOfItsKeyOnly) {
         if (self.key() == "hangs") co_await self.sleep(1h);
     };
     form(1);
-    ASSERT_TRUE(types.at(0).tell("throws", with<Add>("x")));
     EXPECT_THAT(add("throws", "x"),
                 FailsWith(Errc::closed, AllOf(HasSubstr("no such user"), HasSubstr("throws"))));
     EXPECT_THAT(add("hangs", "x"), FailsWith(Errc::timed_out, HasSubstr("did not start")));
     EXPECT_EQ(add("fine", "x").value(), "x");
-    EXPECT_EQ(total("sharding.key.dropped_message"), 1);
     run_for(10s);
     EXPECT_EQ(types.at(1).group().status().entities, 1U);
+}
+
+/// No key but "fine" can start while `is_broken`.
+class FailingStart : public ProbeNodes {
+protected:
+    FailingStart() {
+        scripts.on_start = [this](Probe& self, StartReason) -> awaitable<void> {
+            if (!is_broken || self.key() == "fine") co_return;
+            co_await self.sleep(fails_after);
+            throw std::runtime_error{"no rates"};
+        };
+    }
+    void tell(std::string_view key, std::string text) {
+        ASSERT_TRUE(types.at(0).tell(key, with<Add>(std::move(text))));
+    }
+    std::int64_t dropped() const { return total("sharding.key.dropped_message"); }
+
+    bool is_broken = true;
+    std::chrono::milliseconds fails_after = 1ms;
+};
+
+TEST_F(FailingStart, KeepsTheTellsInOrderAndIsRepeatedWithPauses) {
+    form(1);
+    tell("a", "1");
+    EXPECT_THAT(add("a", "x"), FailsWith(Errc::closed, HasSubstr("no rates")));
+    tell("a", "2");
+    run_for(50s);
+    tell("a", "3");
+    EXPECT_LE(scripts.starts["a"].size(), 17U);
+    is_broken = false;
+    run_for(6s);
+    EXPECT_EQ(scripts.living["a"], 1);
+    EXPECT_EQ(state_of("a"), "123");
+    EXPECT_EQ(dropped(), 0);
+}
+
+TEST_F(FailingStart, GivesUpAfterAMinuteAndLeavesNothingBehind) {
+    form(1);
+    tell("a", "1");
+    run_for(59s);
+    EXPECT_EQ(dropped(), 0);
+    run_for(7s);
+    EXPECT_EQ(dropped(), 1);
+    EXPECT_EQ(types.at(1).group().status().entities, 0U);
+}
+
+TEST_F(FailingStart, CountsOnlyTheTimeForWhichTellsHaveWaited) {
+    form(1);
+    is_broken = false;
+    ASSERT_TRUE(add("a", "0"));
+    is_broken = true;
+    add_host();
+    ASSERT_TRUE(leave(1)); // the handed-over state keeps the key in memory
+    ASSERT_FALSE(add("a", "x"));
+    run_for(70s);
+    tell("a", "1");
+    run_for(1s);
+    is_broken = false;
+    EXPECT_EQ(state_of("a"), "01");
+}
+
+TEST_F(FailingStart, HoldsNoLeaveAndItsTellsMove) {
+    fails_after = 1s;
+    form(2);
+    const std::string pausing = key_on(1);
+    const std::string starting = key_on(1, 1);
+    tell(pausing, "1");
+    run_for(14s);
+    tell(starting, "1");
+    run_for(100ms);
+    ASSERT_EQ(scripts.living[pausing], 0);
+    ASSERT_EQ(scripts.living[starting], 1);
+    ASSERT_TRUE(leave(1));
+    for (const std::string& key : {pausing, starting}) tell(key, "2");
+    is_broken = false;
+    run_for(6s);
+    for (const std::string& key : {pausing, starting}) EXPECT_EQ(state_of(key), "12");
+}
+
+TEST_F(FailingStart, IsTriedOnceMoreWhenTheLastHostLeaves) {
+    add_host();
+    ASSERT_TRUE(settle());
+    tell("a", "1");
+    run_for(10s);
+    const std::size_t starts = scripts.starts["a"].size();
+    EXPECT_TRUE(leave(0));
+    EXPECT_EQ(scripts.starts["a"].size(), starts + 1);
+    EXPECT_THAT(logged("sharding.key.dropped_message"), HasSubstr("no rates"));
+}
+
+TEST_F(FailingStart, MakesItsKeyBusyAndHoldsNoOtherKeyOfItsShard) {
+    options.count = 1;
+    form(1);
+    std::size_t accepted = 0;
+    for (; accepted < 10'000 && types.at(0).tell("a", with<Add>("")); ++accepted)
+        if (accepted % 500 == 0) run_for(10ms);
+    EXPECT_LT(accepted, 10'000U);
+    EXPECT_EQ(add("fine", "x").value(), "x");
+    is_broken = false;
+    run_for(6s);
+    EXPECT_EQ(add("a", "x").value(), "x");
+    EXPECT_EQ(dropped(), 0);
 }
 
 TEST_F(Life, AStartHookThatPassivatesStillLetsItsMessageIn) {

@@ -499,8 +499,8 @@ void Cell::on_activation_failed(Error why) {
     if (why != Errc::application) why = {why.code, {}, "the entity did not start: " + why.message()};
     const bool is_fenced = life_.ending == LifeCycle::Ending::Fence;
     const bool is_store_away = saving().is_unavailable() || (!actor() && why == Errc::timed_out);
-    const bool may_pass = life_.shard != LifeCycle::ShardState::Closes && !is_fenced &&
-                          (is_store_away || life_.ending == LifeCycle::Ending::Reload);
+    const bool may_retry = life_.shard != LifeCycle::ShardState::Closes && !is_fenced;
+    const bool may_pass = may_retry && (is_store_away || life_.ending == LifeCycle::Ending::Reload);
     // StoreHealth decides whether a host without its database gives up its shards.
     if (!may_pass && !is_fenced && life_.shard == LifeCycle::ShardState::Stays)
         report_singleton_start(context(), &why);
@@ -515,7 +515,9 @@ void Cell::on_activation_failed(Error why) {
         life_.shard == LifeCycle::ShardState::Stays)
         pending_->command = saving().after_failed_start(why);
     remove_entity(std::move(next));
-    pending_->drop_after_failed_start(why, may_pass);
+    using enum PendingWork::TellsWait;
+    const auto wait = may_pass ? UntilStoreReturns : ForAWhile;
+    pending_->drop_after_failed_start(why, may_retry ? wait : NotAtAll);
     pending_->back_off(start_back_off);
 }
 

@@ -10,6 +10,9 @@ namespace {
 
 /// An entity that is to end waits this long for its turns before it lets more letters in. The time doubles.
 constexpr std::chrono::milliseconds admission_pause_min{10};
+/// It outlasts the failover of an entity that on_start asks. Without a limit, every key that can never start
+/// would stay in memory, and start again for ever.
+constexpr std::chrono::minutes failing_start_wait_max{1};
 
 } // namespace
 
@@ -22,6 +25,7 @@ void PendingWork::back_off(BackOff pauses) { not_before = host_.loop().now() + p
 void PendingWork::reset_back_off() noexcept {
     not_before = {};
     attempts = 0;
+    failing_since_.reset();
 }
 
 // --- arrival
@@ -147,9 +151,21 @@ void PendingWork::drop_awaited_interleavers() {
     });
 }
 
-void PendingWork::drop_after_failed_start(const Error& why, bool keeps_tells) {
+void PendingWork::drop_after_failed_start(const Error& why, TellsWait wait) {
+    const Instant now = host_.loop().now();
+    const Instant since = std::exchange(failing_since_, std::nullopt).value_or(now);
+    // A full loop takes no message for its other keys.
+    const bool may_wait =
+        wait == TellsWait::ForAWhile && now - since < failing_start_wait_max && !host_.memory().is_full();
     backlog.remove_if([&](const EntityLetter& letter) {
-        if (letter.manifest == room_manifest || (keeps_tells && letter.asker.empty())) return false;
+        const bool is_tell = letter.asker.empty();
+        if (letter.manifest == room_manifest || (is_tell && wait == TellsWait::UntilStoreReturns))
+            return false;
+        // The store offers the messages of a Wake again, with a pause of their own.
+        if (is_tell && may_wait && letter.manifest != wake_manifest) {
+            failing_since_ = since;
+            return false;
+        }
         host_.context().drop(key_.key(), letter, why);
         return true;
     });

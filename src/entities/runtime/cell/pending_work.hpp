@@ -38,8 +38,10 @@ public:
     /// A discarded entity handles nothing, and ends only after its turns, which may be waiting for these
     /// askers.
     void drop_awaited_interleavers();
-    /// The same would fail again, so only the tells that wait for the store to come back stay.
-    void drop_after_failed_start(const Error& why, bool keeps_tells);
+    /// How long the tells wait for a start that succeeds.
+    enum class TellsWait : std::uint8_t { NotAtAll, ForAWhile, UntilStoreReturns };
+    /// An asker learns the cause and can retry, but the sender of a tell cannot.
+    void drop_after_failed_start(const Error& why, TellsWait wait);
 
     KeyRecord take_record();
     /// Appends the record's letters.
@@ -68,6 +70,7 @@ private:
     CellHost& host_;
     EntityPort& key_;
     std::size_t admitted_ = 0; ///< interleaving letters that may run although the entity is to end
+    std::optional<Instant> failing_since_; ///< the first of the failed starts that tells have waited through
 };
 
 } // namespace muster::sharding
