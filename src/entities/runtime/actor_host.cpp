@@ -18,6 +18,29 @@ result<KeyRecord> dormant_record(std::string_view bytes) {
     return decode_record<KeyRecord>(bytes.substr(std::min<std::size_t>(bytes.size(), 1)));
 }
 
+/// The record of this key holds ShapeRegistry::long_shapes() while a shard moves. No message can have so long
+/// a key, so a host of 0.14.0 leaves the record dormant, and passes it on.
+const std::string& long_shapes_key() {
+    static const std::string key(ShardGroup::key_bytes_max + 1, '\0');
+    return key;
+}
+
+KeyRecord long_shapes_record(std::vector<std::string> texts) {
+    KeyRecord record;
+    record.inheritance.emplace().state = encode_record(ShapeRecord{std::move(texts)});
+    return record;
+}
+
+void take_long_shapes(EntityTable& table, ShapeRegistry& shapes) {
+    EntityTable::Slot* const slot = table.find(long_shapes_key());
+    if (!slot) return;
+    const auto record = dormant_record(table.state_of(*slot));
+    table.erase(*slot);
+    const Inheritance carrier = record ? record->inheritance.value_or(Inheritance{}) : Inheritance{};
+    if (auto list = decode_record<ShapeRecord>(carrier.state))
+        shapes.learn_long_shapes(std::move(list->shapes));
+}
+
 } // namespace
 
 ActorHost::ActorHost(ActorContext& context, std::shared_ptr<ActorLoop> loop, std::size_t index)
@@ -164,6 +187,7 @@ void ActorHost::drive(Cell& cell) {
 void ActorHost::begin(ShardStart start, std::span<const RunningLoan> loans) {
     const auto shard = static_cast<Shard>(start.shard);
     auto table = EntityTable::load(seed_, std::move(start.state), start.origin == StateOrigin::Lost).value();
+    take_long_shapes(*table, *context().shapes);
     discard(shard, {Errc::closed, {}, "its shard has begun anew"});
     add_keys(static_cast<std::int64_t>(table->size()));
     Hosted& hosted = shards_[shard] = {.table = std::move(table), .token = start.token, .begun_at = sweeps_};
@@ -227,6 +251,8 @@ bool ActorHost::has_borrowed_keys(Shard shard) {
 
 void ActorHost::end(Shard shard, UniqueFunction<void()> done) {
     shards_[shard].is_ending = true;
+    if (auto texts = context().shapes->long_shapes(); !texts.empty() && has_keys(shard))
+        add_cell(shards_[shard], long_shapes_key()).restore(long_shapes_record(std::move(texts)));
     walk(shard, [this, shard, done = std::move(done)](net::TimeBudget& budget) mutable {
         if (!end_some(shard, budget)) return false;
         done();

@@ -362,6 +362,33 @@ TEST_F(StateShapes, AHandOverWithoutAStoreIsCheckedAndKeepsAppendedFields) {
     EXPECT_EQ(get(deploy<Wallet<Appended>>()).value(), "500 ada ada");
 }
 
+template <int Depth>
+struct Padding {
+    long a_field_whose_name_makes_the_text_of_the_shape_long = 0;
+    Padding<Depth - 1> rest;
+};
+template <>
+struct Padding<0> {};
+template <class State>
+struct Wide {
+    State inner;
+    Padding<24> padding;
+    void set(const std::string& text) { inner.set(text); }
+    std::string text() const { return inner.text(); }
+};
+
+TEST_F(StateShapes, ALongShapeIsCheckedWithoutAStoreAlsoAfterHostsThatDidNotStartItsState) {
+    ASSERT_GT(shape_of<Wide<First>>().size(), 1024U);
+    options.store = nullptr;
+    const auto first = deploy<Wallet<Wide<First>>>();
+    ASSERT_TRUE(set(first, "500"));
+    const auto appended = deploy<Wallet<Wide<Appended>>>();
+    EXPECT_EQ(appended.group().status().entities, 1U);
+    const auto swapped = deploy<Wallet<Wide<Swapped>>>();
+    EXPECT_THAT(get(swapped), FailsWith(Errc::malformed, HasSubstr("state.inner.limit")));
+    EXPECT_EQ(get(deploy<Wallet<Wide<Appended>>>()).value(), "500 nobody none");
+}
+
 TEST_F(StateShapes, EachWriteOfAnOversizedStateIsCountedAndFewAreLogged) {
     const auto type = deploy<Account<Appended>>();
     ASSERT_TRUE(set(type, std::string(49'000, 'x')));

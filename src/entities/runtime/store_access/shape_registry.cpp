@@ -9,6 +9,8 @@ namespace {
 
 /// Every key of a hand-over carries it. That is room for some 60 fields.
 constexpr std::size_t handed_shape_bytes_max = 1024;
+/// One for each release whose states may still wait for their next start. Beyond it the oldest is forgotten.
+constexpr std::size_t long_shapes_max = 16;
 /// A record takes three calls of the store. Later hand-overs carry the shape's text instead.
 constexpr std::chrono::seconds hand_over_delay_max{1};
 /// A refused host notices within this time that the rows are gone, or that an operator has named their shape.
@@ -42,6 +44,27 @@ ShapeMark ShapeRegistry::own_mark() const {
     return {own_tag_, has_text ? own_text_ : std::string{}};
 }
 
+std::vector<std::string> ShapeRegistry::long_shapes() const {
+    std::vector<std::string> texts;
+    if (storage_) return texts;
+    const std::scoped_lock lock{mutex_};
+    texts.reserve(long_shapes_.size());
+    for (const auto& [tag, text] : long_shapes_) texts.push_back(text);
+    if (own_text_.size() > handed_shape_bytes_max) texts.push_back(own_text_);
+    return texts;
+}
+
+void ShapeRegistry::learn_long_shapes(std::vector<std::string> texts) {
+    const std::scoped_lock lock{mutex_};
+    for (std::string& text : texts) {
+        const std::uint64_t tag = wire::tag_of_shape(text);
+        if (tag == own_tag_) continue;
+        std::erase_if(long_shapes_, [tag](const auto& known) { return known.first == tag; });
+        if (long_shapes_.size() == long_shapes_max) long_shapes_.erase(long_shapes_.begin());
+        long_shapes_.emplace_back(tag, std::move(text));
+    }
+}
+
 // --- checks
 
 /// Logs a shape that does not fit.
@@ -68,8 +91,9 @@ result<void> ShapeRegistry::check(const ShapeMark& mark) {
     const std::scoped_lock lock{mutex_};
     if (mark.tag == 0) return untagged_fit_;
     if (const Entry* const recorded = find(mark.tag)) return recorded->fit;
-    if (!mark.text.empty()) {
-        if (handed_over_.text != mark.text) handed_over_ = compare(mark.text);
+    const auto known = std::ranges::find(long_shapes_, mark.tag, [](const auto& one) { return one.first; });
+    if (const std::string& text = known == long_shapes_.end() ? mark.text : known->second; !text.empty()) {
+        if (handed_over_.text != text) handed_over_ = compare(text);
         return handed_over_.fit;
     }
     // It has been dropped or lost. If no recorded edit is incompatible, there is no sign that this one is.

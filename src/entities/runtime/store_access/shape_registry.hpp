@@ -36,6 +36,10 @@ public:
     std::uint64_t own_tag() const noexcept { return own_tag_; }
     /// What a handed-over state of this program carries.
     ShapeMark own_mark() const;
+    /// Without a store, the texts that are too long for a mark travel once with each shard. These are the own
+    /// one and those that earlier shards have brought, whose states may not have started here.
+    std::vector<std::string> long_shapes() const;
+    void learn_long_shapes(std::vector<std::string> texts);
 
     /// Errors: mismatch if such a state does not fit this program, not_found if nobody can tell.
     result<void> check(const ShapeMark& mark);
@@ -122,6 +126,7 @@ private:
     std::vector<Entry> recorded_; ///< as in the store
     bool has_mixed_untagged_rows_ = false;
     result<void> untagged_fit_;
+    std::vector<std::pair<std::uint64_t, std::string>> long_shapes_; ///< with their tags, oldest first
     Entry handed_over_; ///< the last one; a hand-over brings many states of one shape
     std::optional<Error> refusal_;
     // A refresh needs a read that begins after it.
