@@ -387,6 +387,7 @@ TEST_F(StateShapes, ALongShapeIsCheckedWithoutAStoreAlsoAfterHostsThatDidNotStar
     const auto swapped = deploy<Wallet<Wide<Swapped>>>();
     EXPECT_THAT(get(swapped), FailsWith(Errc::malformed, HasSubstr("state.inner.limit")));
     EXPECT_EQ(get(deploy<Wallet<Wide<Appended>>>()).value(), "500 nobody none");
+    EXPECT_EQ(first.group().status().entities, 0U);
 }
 
 TEST_F(StateShapes, EachWriteOfAnOversizedStateIsCountedAndFewAreLogged) {

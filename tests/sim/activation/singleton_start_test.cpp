@@ -22,7 +22,7 @@ struct Count {
 
 /// Only its first message starts the timer, so later ticks prove that the timer has moved.
 struct Job : Actor<Job, Count> {
-    Job(Machines* all, Address& own) : machines(all), host(own) {}
+    Job(Machines* all, const Address& own) : machines(all), host(own) {}
     boost::asio::awaitable<void> on_start(StartReason /*reason*/) {
         if (!machines->broken.contains(host)) co_return;
         ++machines->failed_starts;
@@ -74,6 +74,19 @@ TEST_F(SingletonStart, MovesPastBrokenHostsWithItsStateAndTimersAndStaysThere) {
     kit.world().run_for(90s);
     EXPECT_EQ(machines.failed_starts, 6);
     EXPECT_GE(machines.ticks, 90);
+}
+
+TEST_F(SingletonStart, TakesItsWaitingTellsAlong) {
+    by_age = kit.world()[0].snapshot().up_members();
+    machines.broken = {by_age[0].address(), by_age[1].address()};
+    const auto jobs = kit.on_each_node([this](Node& node) {
+        return SingletonActor<Job>::start(node, {.name = "job"}, &machines, node.address()).value();
+    });
+    ASSERT_TRUE(kit.world().run_until([this] { return machines.failed_starts != 0; }, 10s));
+    ASSERT_TRUE(kit.on(0, jobs).tell(Count{}));
+    kit.world().run_for(5s);
+    EXPECT_EQ(machines.failed_starts, 6);
+    EXPECT_GT(machines.ticks, 0);
 }
 
 TEST_F(SingletonStart, MovesIfTheStartHangs) {
