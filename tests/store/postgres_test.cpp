@@ -7,6 +7,7 @@
 #include "entities/store/store_meter.hpp"
 #include <array>
 #include <fmt/format.h>
+#include <fstream>
 #include <muster/store/open.hpp>
 #include <sys/socket.h>
 
@@ -56,6 +57,68 @@ TEST_F(Postgres, AWrongPasswordIsNamedButNotShown) {
                     testing::AllOf(Not(HasSubstr("secret")), Not(HasSubstr("horse"))));
     }
     EXPECT_EQ(stored_state(), "kept");
+}
+
+/// Linux connects 0.0.0.0 to loopback, but for muster it is an address like that of another machine.
+std::string beyond_loopback(std::string url) { return url.replace(url.find("127.0.0.1"), 9, "0.0.0.0"); }
+
+result<void> load_from(const std::string& url) {
+    const auto loaded = load_now(*open_entity_store(url).value(), owner(1));
+    if (!loaded) return loaded.error();
+    return {};
+}
+
+/// Sets a variable of the environment while it exists.
+class LibpqVariable {
+public:
+    LibpqVariable(const char* name, const std::string& value) : name_(name) {
+        setenv(name, value.c_str(), 1);
+    }
+    ~LibpqVariable() { unsetenv(name_); }
+    LibpqVariable(const LibpqVariable&) = delete;
+    LibpqVariable& operator=(const LibpqVariable&) = delete;
+
+private:
+    const char* name_;
+};
+
+TEST(PostgresEncryption, IsRequiredBeyondLoopback) {
+    PostgresSite site;
+    const std::string url = site.location();
+    for (const std::string& remote : {beyond_loopback(url), url + "?hostaddr=0.0.0.0",
+                                      url + "?host=0.0.0.0,localhost", url + "?host=localhost,0.0.0.0"})
+        EXPECT_THAT(load_from(remote), FailsWith(Errc::permission_denied, "sslmode=disable")) << remote;
+    for (const std::string& local :
+         {url + "?host=localhost,::1", url + "?host=db.invalid&hostaddr=127.0.0.1"})
+        EXPECT_THAT(load_from(local), Succeeds()) << local;
+
+    const std::string front = command("tls-front-url");
+    EXPECT_THAT(load_from(beyond_loopback(front.substr(0, front.find('?')))), Succeeds());
+}
+
+TEST(PostgresEncryption, FollowsTheUsersSslmode) {
+    PostgresSite site;
+    const std::string url = beyond_loopback(site.location());
+    for (const std::string mode : {"disable", "prefer"}) {
+        EXPECT_THAT(load_from(url + "?sslmode=" + mode), Succeeds()) << mode;
+        const LibpqVariable variable{"PGSSLMODE", mode};
+        EXPECT_THAT(load_from(url), Succeeds()) << mode;
+    }
+}
+
+TEST(PostgresEncryption, SeesTheServiceFileAndTheEnvironment) {
+    PostgresSite site;
+    std::string url = site.location();
+    url.erase(url.find("127.0.0.1"), 9);
+    const std::string path = testing::TempDir() + "muster-services-" + std::to_string(getpid());
+    std::ofstream{path} << "[plain]\nhost=0.0.0.0\nsslmode=disable\n[silent]\nhost=0.0.0.0\n";
+    const LibpqVariable file{"PGSERVICEFILE", path};
+    EXPECT_THAT(load_from(url + "?service=plain"), Succeeds());
+    EXPECT_THAT(load_from(url + "?service=silent"), FailsWith(Errc::permission_denied, "sslmode=disable"));
+    std::remove(path.c_str());
+
+    const LibpqVariable host{"PGHOST", "0.0.0.0"};
+    EXPECT_THAT(load_from(url), FailsWith(Errc::permission_denied, "sslmode=disable"));
 }
 
 /// Beyond the standard streams.

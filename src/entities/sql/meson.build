@@ -3,7 +3,7 @@
 muster_store_lib = static_library('muster_store',
   files('batch_limit.cpp', 'batch_runner.cpp', 'call_queue.cpp', 'database_store.cpp', 'fair_order.cpp', 'open.cpp',
         'postgres_arrays.cpp', 'postgres_connection.cpp',
-        'postgres_database.cpp', 'postgres_pruning.cpp', 'postgres_steps.cpp',
+        'postgres_database.cpp', 'postgres_encryption.cpp', 'postgres_pruning.cpp', 'postgres_steps.cpp',
         'queue_plans.cpp', 'rounds.cpp', 'rows.cpp',
         'sqlite_calls.cpp', 'sqlite_connection.cpp', 'sqlite_database.cpp', 'sqlite_open_file.cpp',
         'sqlite_pruning.cpp', 'sqlite_queues.cpp', 'sqlite_writes.cpp'),

@@ -4,6 +4,7 @@
 #include "base/own_thread.hpp"
 #include "base/parent_descriptors.hpp"
 #include "base/uninterrupted.hpp"
+#include "postgres_encryption.hpp"
 #include <array>
 #include <fmt/format.h>
 #include <poll.h>
@@ -15,6 +16,10 @@ namespace {
 
 /// How often a wait looks for a stop request.
 constexpr std::chrono::milliseconds poll_timeout{50};
+
+constexpr const char* encryption_advice =
+    "; beyond loopback muster requires TLS: set ssl = on at the server or, on a network that you trust, add "
+    "sslmode=disable to the URL's parameters";
 
 std::string single_line(const char* message) {
     std::string line;
@@ -45,13 +50,18 @@ bool PostgresConnection::is_valid(const std::string& url) {
 
 std::optional<std::string> PostgresConnection::open(const std::string& url) {
     // The URL comes last, and so overrides the others. None of them is a startup parameter that PgBouncer
-    // would refuse.
-    const std::array<const char*, 5> names{"connect_timeout", "target_session_attrs",
-                                           "fallback_application_name", "dbname", nullptr};
-    const std::array<const char*, 5> values{"3", "read-write", "muster", url.c_str(), nullptr};
+    // would refuse. libpq ignores a null value.
+    const bool requires_tls = needs_sslmode_require(url);
+    const std::array<const char*, 6> names{
+        "connect_timeout", "target_session_attrs", "fallback_application_name", "sslmode", "dbname", nullptr};
+    const std::array<const char*, 6> values{
+        "3", "read-write", "muster", requires_tls ? "require" : nullptr, url.c_str(), nullptr};
     connection_.reset(PQconnectdbParams(names.data(), values.data(), 1));
-    if (PQstatus(connection_.get()) != CONNECTION_OK || PQsetnonblocking(connection_.get(), 1) != 0)
-        return broken(single_line(PQerrorMessage(connection_.get()))).error;
+    if (PQstatus(connection_.get()) != CONNECTION_OK || PQsetnonblocking(connection_.get(), 1) != 0) {
+        std::string problem = single_line(PQerrorMessage(connection_.get()));
+        if (requires_tls && problem.find("SSL") != std::string::npos) problem += encryption_advice;
+        return broken(std::move(problem)).error;
+    }
     // Or a forked helper would keep the session, and the locks of its transaction, beyond this process's end.
     keep_from_children(PQsocket(connection_.get()));
     PQsetNoticeReceiver(connection_.get(), on_notice, this);

@@ -5,6 +5,8 @@
 #   kubectl create secret generic bank --from-literal=secret="1 $(openssl rand -hex 32)" \
 #       --from-literal=database=postgresql://bank:PASSWORD@db.example.org/bank
 #   kubectl apply -f kubernetes.yaml
+#
+# The database must accept TLS, unless its URL chooses another sslmode.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
