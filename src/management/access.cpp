@@ -115,7 +115,13 @@ Access::Decision Access::judge(const Request& request, Permission wanted, Instan
     const Tokens& tokens = options_.tokens;
     if (wanted == Permission::PartlyUserData)
         wanted = request.authorization.empty() ? Permission::Read : Permission::UserData;
-    if (wanted == Permission::UserData && tokens.write.empty()) wanted = Permission::Read;
+    if (wanted == Permission::UserData && needs_no_token(request)) return {{}, "the node's user"};
+    if (wanted == Permission::UserData && !has_tokens())
+        return {
+            unauthorized("a node without tokens shows keys, states and errors only to clients that it can "
+                         "identify as its own user or root; run the client as one of those, or start the "
+                         "node with --management-read-token-file and send that token"),
+            {}};
     if (wanted == Permission::Read && tokens.read.empty()) return {{}, "anybody"};
     const auto given = bearer(request.authorization);
     const std::string network = log_key_of(request.remote);

@@ -12,7 +12,7 @@ namespace muster::management {
 enum class Permission : std::uint8_t {
     Open,           ///< nothing: probes
     Read,           ///< a read or write token, if there are any
-    UserData,       ///< as Read, but it needs a token also if only write tokens are set
+    UserData,       ///< a read or write token; if there are none, a client of the node's own user
     PartlyUserData, ///< as UserData for a request with a token, and else as Read
     Write,          ///< writes must be on, and it takes a write token
 };
@@ -44,11 +44,16 @@ public:
     bool may_read(std::string_view authorization) const noexcept;
     void set_tokens(Tokens tokens) { options_.tokens = std::move(tokens); }
     std::uint64_t wrong_tokens() const noexcept { return wrong_tokens_; }
+    /// Whether the request gets users' data although it has no token.
+    bool needs_no_token(const Request& request) const noexcept {
+        return !has_tokens() && request.is_from_own_user;
+    }
+
+private:
     bool has_tokens() const noexcept {
         return !options_.tokens.read.empty() || !options_.tokens.write.empty();
     }
 
-private:
     struct Guesses {
         Instant since;
         std::uint32_t wrong = 0;

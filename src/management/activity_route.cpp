@@ -108,7 +108,7 @@ void add_activity_route(Router& router, net::Runtime& runtime, ClusterDaemonHand
                           whole = std::make_shared<Survey>(runtime, activity_path, merge_with_keys),
                           keyless = std::make_shared<Survey>(runtime, activity_path, merge_without_keys)](
                              const Request& request, const std::string&, Responder answer) {
-        const bool shows_keys = !access.has_tokens() || !request.authorization.empty();
+        const bool shows_keys = access.needs_no_token(request) || !request.authorization.empty();
         (shows_keys ? whole : keyless)->answer(daemon, std::move(answer));
     };
     router.add({Method::Get,

@@ -31,9 +31,10 @@ struct Request {
     std::optional<std::string> origin;
     std::string authorization;
     std::string accept;
-    std::string remote;      ///< the peer's address and port
-    bool keep_alive = false; ///< the connection stays open after the answer
-    bool chunked = true;     ///< the peer understands chunks (HTTP/1.1)
+    std::string remote;            ///< the peer's address and port
+    bool is_from_own_user = false; ///< the peer is a process of this machine, of the node's user or of root
+    bool keep_alive = false;       ///< the connection stays open after the answer
+    bool chunked = true;           ///< the peer understands chunks (HTTP/1.1)
 };
 
 /// The first field of that name, or nullptr.

@@ -3,7 +3,9 @@
 
 #include "callbacks.hpp"
 #include "event_stream.hpp"
+#include "net/loopback_address.hpp"
 #include "net/turn_queue.hpp"
+#include "socket_user.hpp"
 #include <algorithm>
 #include <boost/asio/co_spawn.hpp>
 #include <exception>
@@ -24,6 +26,12 @@ constexpr std::chrono::seconds answer_max{12};
 constexpr std::chrono::seconds comment_interval{10};
 /// Connections beyond connections_max: those that are told so, and those that have their last answer.
 constexpr std::size_t ending_max = 32;
+
+/// Asked once, at the start, so that the kernel loads its module then and not at a client's arrival.
+bool system_knows_users(const net::Runtime& runtime, const net::Endpoint& listener) noexcept {
+    return runtime.backend() != "sim" && net::is_loopback_address(listener) &&
+           user_of_socket(listener, {listener.family}).has_value();
+}
 
 } // namespace
 
@@ -49,7 +57,8 @@ struct HttpServer::Session {
     RequestReader reader;
     std::optional<std::string> stream_authorization; ///< while the answer is, or may be, an event stream
     Phase phase = Phase::Receiving;
-    Instant since;            ///< when the phase began, or the request that is being received
+    Instant since; ///< when the phase began, or the request that is being received
+    bool is_from_own_user = false;
     bool turned_away = false; ///< there is no place for it
     bool watched = false;     ///< watch() reads: nobody else may
     bool gone = false;        ///< the client, as watch() has found
@@ -73,9 +82,9 @@ private:
 
 HttpServer::HttpServer(net::Runtime& runtime, std::unique_ptr<net::Listener> listener, HttpLimits limits,
                        Handler handler, Decorator decorate)
-    : runtime_(runtime), listener_(std::move(listener)), local_(listener_->local()), limits_(limits),
-      handler_(std::move(handler)), decorate_(std::move(decorate)),
-      requests_(runtime.metrics().counter("management.requests")),
+    : runtime_(runtime), listener_(std::move(listener)), local_(listener_->local()),
+      knows_users_(system_knows_users(runtime, local_)), limits_(limits), handler_(std::move(handler)),
+      decorate_(std::move(decorate)), requests_(runtime.metrics().counter("management.requests")),
       refused_(runtime.metrics().counter("management.requests.refused")),
       displaced_(runtime.metrics().counter("management.connections.displaced")),
       refused_tls_(runtime.metrics().counter("management.tls.refused")),
@@ -138,6 +147,12 @@ void HttpServer::reset(SessionPtr session) {
     sessions_.remove(session);
 }
 
+/// All processes of a simulation have one user.
+bool HttpServer::is_from_own_user(const net::Connection& connection) const {
+    if (runtime_.backend() == "sim") return net::is_loopback_address(connection.remote());
+    return knows_users_ && is_socket_of_own_user(connection.remote(), local_);
+}
+
 void HttpServer::accepted(std::unique_ptr<net::Connection> connection) {
     const auto are_taken = [this] {
         const auto places = std::ranges::count_if(
@@ -150,6 +165,7 @@ void HttpServer::accepted(std::unique_ptr<net::Connection> connection) {
         displaced_.add();
         return connection->close(net::Close::Abort);
     }
+    const bool is_own = is_from_own_user(*connection); // a decorator may report other addresses
     try {
         if (decorate_) connection = decorate_(std::move(connection));
     } catch (...) {
@@ -157,6 +173,7 @@ void HttpServer::accepted(std::unique_ptr<net::Connection> connection) {
     }
     if (!connection) return;
     auto session = std::make_shared<Session>(runtime_, std::move(connection), limits_.request, now());
+    session->is_from_own_user = is_own;
     session->turned_away = is_full;
     sessions_.push_back(session);
     connections_.add(1);
@@ -183,6 +200,7 @@ net::Task<void> HttpServer::serve_requests(SessionPtr session) {
             session->phase = Phase::Answering;
             Request request = session->reader.take();
             request.remote = session->remote;
+            request.is_from_own_user = session->is_from_own_user;
             requests_.add();
             const bool goes_on = co_await answer(session, std::move(request));
             if (!goes_on || session->phase == Phase::Ending) break;

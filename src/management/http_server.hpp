@@ -62,6 +62,7 @@ private:
     static net::Task<void> watch(SessionPtr session);
 
     void accepted(std::unique_ptr<net::Connection> connection);
+    bool is_from_own_user(const net::Connection& connection) const;
     bool displace_oldest(Phase phase);
     void reset(SessionPtr session);
     void note_end(const Session& session, const Error& why);
@@ -70,6 +71,7 @@ private:
     net::Runtime& runtime_;
     std::unique_ptr<net::Listener> listener_;
     const net::Endpoint local_;
+    const bool knows_users_; ///< it listens on loopback, and the system tells who owns a socket
     const HttpLimits limits_;
     Handler handler_;
     Decorator decorate_;

@@ -11,6 +11,7 @@
 #include <boost/json/parse.hpp>
 #include <chrono>
 #include <fmt/format.h>
+#include <map>
 #include <optional>
 
 namespace muster::management {
@@ -138,15 +139,15 @@ void add_node_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle&
             answer(json_response(threads));
         });
     get("/metrics", "Metrics for Prometheus, or as OpenMetrics if Accept asks for it", "text/plain",
-        [prometheus = std::make_shared<MetricsPage>(runtime, daemon, MetricsFormat::Prometheus),
-         open_metrics = std::make_shared<MetricsPage>(runtime, daemon, MetricsFormat::OpenMetrics), &daemon,
+        [pages = std::map<std::pair<MetricsFormat, bool>, std::shared_ptr<MetricsPage>>{}, &runtime, &daemon,
          &access, with_peers = options.metrics_of_peers](const Request& request, const std::string&,
-                                                         Responder answer) {
-            const bool is_open = metrics_format_of(request.accept) == MetricsFormat::OpenMetrics;
-            const auto& page = is_open ? open_metrics : prometheus;
+                                                         Responder answer) mutable {
+            const MetricsFormat format = metrics_format_of(request.accept);
+            const bool shows_paths = access.needs_no_token(request);
+            auto& page = pages[{format, shows_paths}];
+            if (!page) page = std::make_shared<MetricsPage>(runtime, daemon, format);
             if (page->is_fresh()) return answer(page->response());
             auto snapshot = daemon.snapshot();
-            const bool shows_paths = !access.has_tokens(); // all clients get the same cached text
             if (!with_peers) {
                 page->make(snapshot, daemon.join_wait(), {}, shows_paths);
                 return answer(page->response());

@@ -35,6 +35,7 @@ struct Tokens {
 };
 
 struct AccessOptions {
+    /// Without any, only clients of the node's own user or of root get entities' keys, states and errors.
     Tokens tokens;
     /// Allows routes that change the cluster; they need a write token on loopback, too: other users of the
     /// machine reach it.
