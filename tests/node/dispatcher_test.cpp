@@ -92,6 +92,29 @@ TEST_F(DispatcherTest, AHandlerThatThrowsHarmsNoOtherTellAndIsReported) {
     EXPECT_EQ(calls, (Calls{"good:x", "good:x"}));
 }
 
+TEST_F(DispatcherTest, AnExceptionOfTheRestFailsAllTellsThatItWasGiven) {
+    struct Throwing final : RemoteMessageSink {
+        void deliver(std::string_view, std::string_view, const Slice&,
+                     std::optional<std::string_view>) override {}
+        void deliver_batch(std::span<const ReceivedTell> tells) override {
+            if (tells.size() == 2) throw TellsFailed{1, tells.back().target_path, "one"};
+            throw std::runtime_error("all");
+        }
+    };
+    Dispatcher before{std::make_shared<Throwing>()};
+    const auto a = before.receive("/a", note("a")).value();
+    const std::vector<ReceivedTell> tells{tell("/1"), tell("/2"), tell("/a"),
+                                          tell("/3"), tell("/4"), tell("/5")};
+    try {
+        before.deliver_batch(tells);
+        FAIL() << "the transport has to know";
+    } catch (const TellsFailed& failed) {
+        EXPECT_EQ(failed.failed(), 1U + 3U);
+        EXPECT_EQ(failed.first_target(), "/2");
+    }
+    EXPECT_EQ(calls, (Calls{"a:x"}));
+}
+
 TEST_F(DispatcherTest, AHandlerMayEndItselfAndAddAnother) {
     Registration first, second;
     first = dispatcher

@@ -7,7 +7,20 @@ namespace actors {
 
 void Sink::deliver_batch(std::span<const muster::ReceivedTell> tells) {
     if (!system) return;
-    for (const muster::ReceivedTell& tell : tells) system->deliver(muster::Delivery::of(tell));
+
+    std::size_t failed = 0;
+    std::string_view first_target;
+    std::string first_error;
+    for (const muster::ReceivedTell& tell : tells) {
+        try {
+            system->deliver(muster::Delivery::of(tell));
+        } catch (const std::exception& error) { // the other tells must still arrive
+            if (++failed > 1) continue;
+            first_target = tell.target_path;
+            first_error = error.what();
+        }
+    }
+    if (failed > 0) throw muster::TellsFailed{failed, first_target, first_error};
 }
 
 std::shared_ptr<muster::ActorLife> Sink::life_of(std::string_view path) {

@@ -254,6 +254,23 @@ TEST_F(ActorSystem, ALeaveWaitsUntilTheMailboxesAreHandled) {
     EXPECT_TRUE(run_until([&] { return world.running().size() == 1; }));
 }
 
+TEST_F(ActorSystem, AnExceptionInTheSinkFailsOnlyItsOwnTell) {
+    struct ThrowingGate final : muster::DeliveryGate {
+        std::shared_ptr<void> hold() override { throw std::bad_alloc{}; }
+    };
+    const std::shared_ptr<muster::DeliveryGate> gate = std::make_shared<ThrowingGate>();
+    const Script counting{.message = [this](Context&, const Message&) { ++handled; }};
+    for (const char* path : {"/user/full", "/user/other"})
+        system(1).spawn(std::make_unique<Scripted>(counting, log), path).value();
+    const std::string body(Cell::mailbox_bytes_full, 'x'); // so the mailbox asks the gate for a hold
+    const std::array<muster::ReceivedTell, 2> tells{
+        {{.target_path = "/user/full", .payload = muster::payload_of(body), .gate = &gate},
+         {.target_path = "/user/other"}}};
+
+    EXPECT_THROW(sinks[1]->deliver_batch(tells), muster::TellsFailed);
+    EXPECT_TRUE(run_until([&] { return handled == 1; }, 5s));
+}
+
 TEST_F(ActorSystem, AMailboxDropsAndCountsWhatExceedsItsLimit) {
     is_stalled[1] = true;
     const ActorAddress consumer = spawn_consumer();

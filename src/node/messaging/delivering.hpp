@@ -11,22 +11,25 @@ namespace muster {
 /// What went wrong in one batch: told to the transport at its end, which counts and logs it.
 class BatchFailures {
 public:
-    /// The text of what is being thrown.
-    std::string note(std::string_view target) {
+    /// Returns the text of what is being thrown. It fails all `tells` of the call, unless it is a
+    /// TellsFailed.
+    std::string note(std::string_view target, std::size_t tells = 1) {
         std::string what = "an exception that is not a std::exception";
         try {
             throw;
         } catch (const TellsFailed& several) {
-            count_ += several.failed() - 1;
+            tells = several.failed();
+            target = several.first_target();
             what = several.what();
         } catch (const std::exception& e) {
             what = e.what();
         } catch (...) { // NOLINT(bugprone-empty-catch): `what` says it
         }
-        if (++count_ == 1 || first_error_.empty()) {
+        if (count_ == 0 || first_error_.empty()) {
             first_target_ = target;
             first_error_ = what;
         }
+        count_ += tells;
         return what;
     }
     void report() const {

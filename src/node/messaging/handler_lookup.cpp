@@ -20,7 +20,7 @@ void call_noting_failures(RemoteMessageSink& sink, std::span<const ReceivedTell>
         net::note_application_call();
         sink.deliver_batch(tells);
     } catch (...) {
-        failures.note(tells.front().target_path);
+        failures.note(tells.front().target_path, tells.size());
     }
 }
 
