@@ -192,6 +192,9 @@ constexpr LogRow node_log_codes[] = {
     {{"node.mailbox.stalled"},
      "error",
      "a full mailbox's executor started no work for `executor_timeout`; tells are rejected until it does"},
+    {{"node.forward.dropped"},
+     "warning",
+     "`forward` has not sent a tell, and has returned this `error` to its caller"},
     {{"node.tell.no_handler"},
      "warning",
      "a tell to `path` was dropped, because no handler is registered there; once a minute per path, for at "

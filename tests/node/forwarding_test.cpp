@@ -139,6 +139,21 @@ TEST_F(Forwarding, IsRefusedToAndByNonMembers) {
     EXPECT_EQ(metric(outside, "node.forwards.dropped.failed"), 1);
 }
 
+TEST_F(Forwarding, ADroppedTellIsLoggedWhereasAnAskFailsAtItsSender) {
+    start();
+    const auto proxy = forwards(1, worker(start_non_member()));
+    const auto logged = [this] {
+        return std::ranges::count(world[1].log->records(), "node.forward.dropped", &LogRecord::code);
+    };
+    EXPECT_FALSE(answer_for(0));
+    EXPECT_EQ(logged(), 0);
+
+    tell(0, 1, 1);
+    world.network.run_for(2s);
+    EXPECT_EQ(logged(), 1);
+    EXPECT_EQ(metric(1, "node.forwards.dropped.failed"), 2);
+}
+
 TEST_F(Forwarding, ANonMemberCanNeitherNameAnotherSenderNorUseTheRelay) {
     start();
     const std::size_t outside = start_non_member();
