@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Which users of the machine get users' data from a node without tokens. Real sockets, and a real node.
+#include "../net/another_user.hpp"
 #include "../support/not_run.hpp"
 #include "management/socket_user.hpp"
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/ip/v6_only.hpp>
 #include <boost/asio/read.hpp>
 #include <boost/asio/write.hpp>
 #include <future>
@@ -18,7 +20,7 @@ namespace {
 
 class ClientUser : public testing::Test {
 protected:
-    static constexpr uid_t stranger = 4242;
+    static constexpr uid_t stranger = 65'534;
 
     void TearDown() override { runtime->stop(); }
 
@@ -42,6 +44,7 @@ protected:
         socket.open(to.protocol());
         setfsuid(own);
 
+        if (to.address().is_v6()) socket.set_option(asio::ip::v6_only{false});
         socket.connect(to);
         asio::write(socket, asio::buffer("GET " + path + " HTTP/1.0\r\n" + fields + "\r\n"));
         std::string response;
@@ -69,7 +72,7 @@ TEST_F(ClientUser, TheNodesOwnUserNeedsNoToken) {
 }
 
 TEST_F(ClientUser, AnotherUserGetsNoUsersDataButAllElse) {
-    if (geteuid() != 0) return NotRun::another_user().report("only root can open another user's socket");
+    if (!may_be_another_user()) return NotRun::another_user().report("this process cannot change its user");
     ASSERT_TRUE(start("127.0.0.1"));
     const auto is_refused = testing::AllOf(testing::StartsWith("HTTP/1.1 401"),
                                            testing::HasSubstr("--management-read-token-file"));
@@ -84,7 +87,7 @@ TEST_F(ClientUser, AnotherUserGetsNoUsersDataButAllElse) {
 }
 
 TEST_F(ClientUser, AnotherUserGetsNoRecipientFromTheCachedMetrics) {
-    if (geteuid() != 0) return NotRun::another_user().report("only root can open another user's socket");
+    if (!may_be_another_user()) return NotRun::another_user().report("this process cannot change its user");
     ASSERT_TRUE(start("127.0.0.1"));
     const ActorAddress alice = ActorAddress::of(node.daemon().address(), "/user/alice").value();
     std::promise<void> failed;
@@ -98,10 +101,23 @@ TEST_F(ClientUser, AnotherUserGetsNoRecipientFromTheCachedMetrics) {
 }
 
 TEST_F(ClientUser, IsKnownOverIpv6) {
-    if (geteuid() != 0) return NotRun::another_user().report("only root can open another user's socket");
+    if (!may_be_another_user()) return NotRun::another_user().report("this process cannot change its user");
     if (const auto started = start("::1"); !started) return NotRun::ipv6().report(started.error().message());
     EXPECT_THAT(get_as(0, "::1", "/cluster/entity-keys"), testing::StartsWith("HTTP/1.1 400"));
     EXPECT_THAT(get_as(stranger, "::1", "/cluster/entity-keys"), testing::StartsWith("HTTP/1.1 401"));
+}
+
+/// Java's clients reach an IPv4 port in this way.
+TEST_F(ClientUser, IsKnownForAnIpv6SocketWithAMappedAddress) {
+    if (!may_be_another_user()) return NotRun::another_user().report("this process cannot change its user");
+    const int probe = ::socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (probe < 0) return NotRun::ipv6().report("no IPv6 socket can be opened");
+    ::close(probe);
+
+    ASSERT_TRUE(start("127.0.0.1"));
+    const std::string mapped = "::ffff:127.0.0.1";
+    EXPECT_THAT(get_as(0, mapped, "/cluster/entity-keys"), testing::StartsWith("HTTP/1.1 400"));
+    EXPECT_THAT(get_as(stranger, mapped, "/cluster/entity-keys"), testing::StartsWith("HTTP/1.1 401"));
 }
 
 TEST(SocketUser, IsUnknownForAClosedSocketAndIsNotThatOfAListener) {
