@@ -2,7 +2,9 @@
 // Containers with comparators, and types of Boost's libraries.
 #include "hex.hpp"
 #include "wire/archive_losses.hpp"
+#include "wire/unknown_fields.hpp"
 
+#include <boost/make_shared.hpp>
 #include <gtest/gtest.h>
 #include <muster/wire/detail/shape_of.ipp>
 
@@ -42,20 +44,19 @@ struct Modulo {
 using Heap = std::priority_queue<int, std::vector<int>, Direction>;
 
 template <class Container>
-void expect_kept_or_noted(const Container& value, const Container& constructed) {
-    ArchiveLosses losses;
-    const Container same = reloaded(value, constructed);
-    EXPECT_EQ(same.size(), value.size());
-    EXPECT_FALSE(losses.has_other_comparator());
-    reloaded(std::vector<Container>{value});
-    EXPECT_TRUE(losses.has_other_comparator());
+void expect_kept_or_refused(const Container& value, const Container& constructed) {
+    EXPECT_EQ(reloaded(value, constructed).size(), value.size());
+    Container plain;
+    const auto loaded = Serializer<Container>::decode(plain, unhex(stored(value)));
+    ASSERT_FALSE(loaded);
+    EXPECT_NE(loaded.error().message().find("another comparator"), std::string::npos);
 }
 
 TEST(SharedObjects, AreDuplicatedOnlyIfOneOfTheirPointersCanChangeThem) {
     const auto is_duplicated = [](const auto& pointers) {
         ArchiveLosses losses;
         reloaded(pointers);
-        return losses.has_duplicated_object();
+        return !losses.saved_links().firsts.empty();
     };
     const auto object = std::make_shared<int>();
     const std::shared_ptr<const int> constant = object;
@@ -64,18 +65,139 @@ TEST(SharedObjects, AreDuplicatedOnlyIfOneOfTheirPointersCanChangeThem) {
     EXPECT_FALSE(is_duplicated(std::pair{constant, constant}));
 }
 
-TEST(Comparators, StayAsConstructedOrTheirLossIsNoted) {
+template <class T>
+Shape shape_for() {
+    return Shape::parse(detail::shape_of<T>()).value();
+}
+template <class T>
+std::string plain_bytes(const T& value) {
+    PayloadSink sink;
+    Serializer<T>::encode(value, sink).value();
+    return std::string{sink.finish().text()};
+}
+template <class T>
+std::string linked_bytes(const T& value) {
+    ArchiveLosses losses;
+    const std::string bytes = plain_bytes(value);
+    return with_links(shape_for<T>(), bytes, losses.saved_links()).value();
+}
+template <class T>
+result<T> read_plainly(std::string_view bytes) {
+    T value{};
+    if (auto loaded = Serializer<T>::decode(value, std::as_bytes(std::span{bytes})); !loaded)
+        return loaded.error();
+    return value;
+}
+template <class T>
+result<T> read_linked(std::string_view bytes) {
+    const UnlinkedValue unlinked = without_links(shape_for<T>(), bytes).value();
+    ArchiveLosses losses{unlinked.links};
+    result<T> value = read_plainly<T>(unlinked.bytes);
+    EXPECT_TRUE(losses.do_links_fit());
+    return value;
+}
+
+struct Vertex {
+    std::vector<std::shared_ptr<Vertex>> edges;
+};
+struct Graph {
+    std::shared_ptr<const Vertex> start;
+    std::unordered_map<int, std::shared_ptr<Vertex>> by_id;
+    std::array<boost::shared_ptr<bool>, 3> flags;
+};
+
+TEST(SharedLinks, JoinThePointersOfEachObjectAndNoOthers) {
+    Graph graph;
+    for (int id = 0; id < 4; ++id) graph.by_id[id] = std::make_shared<Vertex>();
+    graph.by_id[0]->edges = {graph.by_id[1], nullptr, graph.by_id[2]};
+    graph.by_id[1]->edges = {graph.by_id[2], graph.by_id[3]};
+    graph.start = graph.by_id[0];
+    graph.flags[0] = graph.flags[2] = boost::make_shared<bool>();
+    graph.flags[1] = boost::make_shared<bool>();
+
+    Graph read = read_linked<Graph>(linked_bytes(graph)).value();
+    EXPECT_EQ(read.start, read.by_id[0]);
+    EXPECT_EQ(read.start->edges, (decltype(Vertex::edges){read.by_id[1], nullptr, read.by_id[2]}));
+    EXPECT_EQ(read.by_id[1]->edges, (std::vector{read.by_id[2], read.by_id[3]}));
+    EXPECT_NE(read.by_id[2], read.by_id[3]);
+    EXPECT_EQ(read.by_id[2].use_count(), 3);
+    EXPECT_EQ(read.flags[0], read.flags[2]);
+    EXPECT_NE(read.flags[0], read.flags[1]);
+}
+
+struct Twins {
+    std::shared_ptr<int> one, other;
+};
+struct TwinsOfAClass {
+    std::shared_ptr<int> one, other;
+    void serialize(auto& archive, unsigned /*version*/) { archive& one& other; }
+};
+
+template <class T>
+void expect_links_last_until_a_change() {
+    const auto object = std::make_shared<int>(7);
+    const std::string linked = linked_bytes(T{object, object});
+    const T split = read_plainly<T>(linked).value();
+    EXPECT_EQ(*split.other, 7);
+    const auto unknown = UnknownFields::find(shape_for<T>(), linked, plain_bytes(split)).value();
+    EXPECT_EQ(unknown.merge(shape_for<T>(), plain_bytes(split)).bytes, linked);
+
+    *split.other = 8;
+    const T read = read_linked<T>(unknown.merge(shape_for<T>(), plain_bytes(split)).bytes).value();
+    EXPECT_EQ(*read.one, 7);
+    EXPECT_EQ(*read.other, 8);
+}
+
+TEST(SharedLinks, AReaderThatDoesNotKnowThemKeepsThemAndItsChangeEndsThem) {
+    expect_links_last_until_a_change<Twins>();
+    expect_links_last_until_a_change<TwinsOfAClass>();
+}
+
+TEST(SharedLinks, AreAStoredFormat) {
+    const auto object = std::make_shared<int>(7);
+    const std::string linked = linked_bytes(Twins{object, object});
+    EXPECT_EQ(hex(std::as_bytes(std::span{linked})),
+              "ff3bfc02000040010e010efffd6f8cfecfe603c40602020000010010000000");
+    EXPECT_FALSE(without_links(shape_for<Twins>(), plain_bytes(Twins{object, object})));
+}
+
+TEST(SharedLinks, PointersOfDifferentTypesToOneObjectAreAnError) {
+    struct Box {
+        int content = 0;
+    };
+    struct Aliases {
+        std::shared_ptr<Box> box = std::make_shared<Box>();
+        std::shared_ptr<int> content{box, &box->content};
+    };
+    EXPECT_FALSE(read_linked<Aliases>(linked_bytes(Aliases{})));
+}
+
+TEST(Comparators, OnlyThoseWithAStateNeedAClassAroundTheirContainer) {
+    EXPECT_TRUE((detail::needs_holder<std::map<int, int, Direction>>));
+    EXPECT_TRUE((detail::needs_holder<std::pair<int, std::array<std::tuple<Heap>, 2>>>));
+    EXPECT_TRUE((detail::needs_holder<std::unordered_set<int, Modulo, Modulo>>));
+    EXPECT_FALSE((detail::needs_holder<std::unordered_set<int, Modulo>>));
+    EXPECT_FALSE((detail::needs_holder<std::set<int, std::greater<>>>));
+
+    struct Holder {
+        std::set<int, Direction> numbers{{1, 2}, Direction{true}};
+    };
+    EXPECT_EQ(*reloaded(std::vector<std::optional<Holder>>{Holder{}}).front().value().numbers.begin(), 2);
+}
+
+TEST(Comparators, StayAsConstructedAndAnotherOrderIsAnError) {
     const Direction reversed{true};
     const Heap heap{reversed, {20, 10, 30}};
     EXPECT_EQ(reloaded(heap, Heap{reversed}).top(), 10);
-    expect_kept_or_noted(heap, Heap{reversed});
-    expect_kept_or_noted<std::set<int, Direction>>({{1, 2}, reversed}, {{9}, reversed});
-    expect_kept_or_noted<std::multiset<int, Direction>>({{1, 1, 2}, reversed}, {{9}, reversed});
-    expect_kept_or_noted<std::map<int, int, Direction>>({{{1, 0}, {2, 0}}, reversed}, {{{9, 0}}, reversed});
-    expect_kept_or_noted<std::multimap<int, int, Direction>>({{{1, 0}, {1, 1}, {2, 0}}, reversed},
-                                                             {{{9, 0}}, reversed});
+    expect_kept_or_refused(heap, Heap{reversed});
+    expect_kept_or_refused<std::set<int, Direction>>({{1, 2}, reversed}, {{9}, reversed});
+    expect_kept_or_refused<std::multiset<int, Direction>>({{1, 1, 2}, reversed}, {{9}, reversed});
+    expect_kept_or_refused<std::map<int, int, Direction>>({{{1, 0}, {2, 0}}, reversed}, {{{9, 0}}, reversed});
+    expect_kept_or_refused<std::multimap<int, int, Direction>>({{{1, 0}, {1, 1}, {2, 0}}, reversed},
+                                                               {{{9, 0}}, reversed});
     const Modulo ten{10};
-    expect_kept_or_noted<std::unordered_set<int, Modulo, Modulo>>({{1, 2}, 4, ten, ten}, {{9}, 4, ten, ten});
+    expect_kept_or_refused<std::unordered_set<int, Modulo, Modulo>>({{1, 2}, 4, ten, ten},
+                                                                    {{9}, 4, ten, ten});
 }
 
 TEST(Comparators, AHeapKeepsTheOrderOfEqualPriorities) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// What a move keeps of a state, by its type and its Serializer.
 #include "probe_nodes.hpp"
+#include <muster/sharding/memory_entity_store.hpp>
 
 namespace muster::test::state_types {
 
@@ -78,8 +79,11 @@ protected:
         std::optional<result<long>> reply;
         holders.async_ask("a", Get{}, 20s, [&reply](result<long> outcome) { reply = std::move(outcome); });
         world.run_until([&] { return reply.has_value(); }, 30s);
-        return reply.value().value();
+        if (!reply.value()) failure = reply->error().message();
+        return reply->value();
     }
+
+    std::string failure; ///< of the last get()
 };
 
 TEST_F(StateTypes, AStateMayBeNestedDeeperThanAMessage) { EXPECT_EQ(moved<History>(2047, 0), 2047); }
@@ -103,20 +107,81 @@ struct Indexes {
     long get() const { return by_id == by_price ? 1 : 2; }
 };
 
-TEST_F(StateTypes, AnObjectBehindTwoPointersIsReportedOncePerType) {
-    const auto first = Actors<Holder<Indexes>>::start(world[add_node()].daemon(), options, 1L).value();
-    for (const char* key : {"a", "b", "c"}) first.tell(key, Get{}).value();
-    EXPECT_EQ(get(first), 1);
-    const auto second = Actors<Holder<Indexes>>::start(world[add_node()].daemon(), options, 1L).value();
-    run_for(2s);
-    EXPECT_TRUE(leave(0));
-    EXPECT_EQ(get(second), 2);
-    EXPECT_EQ(world[0].log->count("sharding.state.sharing_lost"), 1U);
+TEST_F(StateTypes, AMoveKeepsAnObjectBehindTwoPointers) {
+    EXPECT_EQ(moved<Indexes>(1, 2), 1);
+    EXPECT_EQ(logged("sharding.state.sharing_lost"), "");
 }
 
-TEST_F(StateTypes, AnOwnerOutsideTheStateIsNotReported) {
-    EXPECT_EQ(moved<Indexes>(2, 2), 2);
-    EXPECT_EQ(logged("sharding.state.sharing_lost"), "");
+TEST_F(StateTypes, AMoveKeepsEqualObjectsApart) { EXPECT_EQ(moved<Indexes>(2, 1), 2); }
+
+TEST_F(StateTypes, TheStoreKeepsAnObjectBehindTwoPointers) {
+    struct Sharer : Actor<Sharer, Get> {
+        long on(Get /*message*/) {
+            const long objects = state.get();
+            state.set(1);
+            return objects;
+        }
+        Sharer() { state.set(2); }
+        Indexes state;
+    };
+    options.store = std::make_shared<MemoryEntityStore>();
+    options.save_interval = 1s;
+    options.idle_timeout = 2s;
+    const auto sharers = Actors<Sharer>::start(world[add_node()].daemon(), options).value();
+    EXPECT_EQ(get(sharers), 2);
+    run_for(10s);
+    EXPECT_EQ(total("sharding.entities.passivated"), 1);
+    EXPECT_EQ(get(sharers), 1);
+}
+
+TEST_F(StateTypes, ASaveKeepsAnObjectBehindTwoPointers) {
+    struct Saver : Actor<Saver, Get> {
+        awaitable<long> on(Get /*message*/) {
+            const long objects = state.get();
+            state.set(1);
+            co_await save();
+            passivate();
+            co_return objects;
+        }
+        Saver() { state.set(2); }
+        Indexes state;
+    };
+    options.store = std::make_shared<MemoryEntityStore>();
+    const auto savers = Actors<Saver>::start(world[add_node()].daemon(), options).value();
+    EXPECT_EQ(get(savers), 2);
+    run_for(1s);
+    EXPECT_EQ(total("sharding.entities.passivated"), 1);
+    EXPECT_EQ(get(savers), 1);
+}
+
+struct Pair {
+    std::shared_ptr<long> first, second;
+    void set(long objects) {
+        first = std::make_shared<long>();
+        second = objects == 1 ? first : std::make_shared<long>();
+    }
+    long get() const { return first == second ? 1 : 2; }
+};
+/// A later release of Pair.
+template <class Appended>
+struct LongerPair {
+    std::shared_ptr<long> first, second;
+    Appended appended{};
+    void set(long objects) {
+        first = std::make_shared<long>();
+        second = objects == 1 ? first : std::make_shared<long>();
+        if constexpr (!std::is_same_v<Appended, long>) appended = first;
+    }
+    long get() const { return first == second ? 1 : 2; }
+};
+
+TEST_F(StateTypes, ANewerReleaseKeepsTheSharing) { EXPECT_EQ((moved<Pair, LongerPair<long>>(1, 2)), 1); }
+
+TEST_F(StateTypes, AnOlderReleaseKeepsTheSharing) { EXPECT_EQ((moved<LongerPair<long>, Pair>(1, 2)), 1); }
+
+TEST_F(StateTypes, AReleaseThatLacksOneOfThePointersDoesNotStart) {
+    EXPECT_ANY_THROW((moved<LongerPair<std::shared_ptr<long>>, Pair>(1, 2)));
+    EXPECT_THAT(failure, HasSubstr("shared_ptrs"));
 }
 
 struct Ranking {
@@ -130,14 +195,11 @@ struct Ranking {
     long get() const { return heap.top(); }
 };
 
-TEST_F(StateTypes, AHeapKeepsTheComparatorOfTheEntitysConstructor) {
-    EXPECT_EQ(moved<Ranking>(-1, -1), -1);
-    EXPECT_EQ(logged("sharding.state.order_lost"), "");
-}
+TEST_F(StateTypes, AHeapKeepsTheComparatorOfTheEntitysConstructor) { EXPECT_EQ(moved<Ranking>(-1, -1), -1); }
 
-TEST_F(StateTypes, AnotherComparatorIsReported) {
-    EXPECT_EQ(moved<Ranking>(-1, 1), 1);
-    EXPECT_THAT(logged("sharding.state.order_lost"), HasSubstr("name=probes"));
+TEST_F(StateTypes, AnEntityDoesNotStartWithAnotherOrder) {
+    EXPECT_ANY_THROW(moved<Ranking>(-1, 1));
+    EXPECT_THAT(failure, HasSubstr("comparator"));
 }
 
 } // namespace

@@ -36,6 +36,7 @@
 #define CASE_thread_id 33
 #define CASE_returned_reply 34
 #define CASE_returned_reply_of_shard 35
+#define CASE_nested_comparator 36
 #define JOIN(a, b) a##b
 #define VALUE_OF(name) JOIN(CASE_, name)
 #define IS(name) (VALUE_OF(CASE) == CASE_##name)
@@ -126,6 +127,8 @@ struct Subject : Polymorphic {
     std::unique_ptr<int, Deleter> field;
 #elif IS(weak_pointer)         // expect: a weak_ptr refers to an object that the bytes do not contain
     std::weak_ptr<int> field;
+#elif IS(nested_comparator)    // expect only: the state of a comparator is not written
+    std::optional<std::set<int, bool (*)(int, int)>> field;
 #elif IS(bitset)               // expect: std::bitset has no bincode form
     std::bitset<8> field;
 #elif IS(enum_order)           // expect: EnumOrder must list each enumerator once

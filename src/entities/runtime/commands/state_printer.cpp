@@ -6,6 +6,7 @@
 #include "base/what_of.hpp"
 #include "entities/runtime/common/encoded.hpp"
 #include "entities/shards/activity/operator_text.hpp"
+#include "wire/shared_links.hpp"
 #include <boost/json/parse.hpp>
 
 namespace muster::sharding {
@@ -57,6 +58,7 @@ void StatePrinter::print(std::optional<std::string> state, bool is_checked,
     if (!state || !as_json_) return done({});
     if (!is_checked)
         return done({.error = "it may have an incompatible shape; send the key a message first"});
+    if (auto unlinked = wire::without_links(shape_, *state)) state = std::move(unlinked->bytes);
     auto json = checked_json(as_json_, *state);
     if (json || json.error() != Errc::mismatch) return done(outcome_of(std::move(json)));
 

@@ -3,6 +3,7 @@
 /// StatePrinter: the bytes of a state as the JSON of `muster entity show`.
 #include "entities/runtime/common/actor_context.hpp"
 #include "entities/runtime/common/actor_loop.hpp"
+#include "entities/runtime/store_access/shape_registry.hpp"
 
 namespace muster::sharding {
 
@@ -18,7 +19,7 @@ public:
     /// `loop` is that of the key.
     StatePrinter(const ActorContext& context, ActorLoop& loop)
         : node_(context.node), loop_(loop.shared_from_this()), type_(&context.type),
-          as_json_(context.type.state_as_json) {}
+          as_json_(context.type.state_as_json), shape_(context.shapes->own_shape()) {}
 
     /// On the node's loop, as is `done`. If the type stops meanwhile, `done` is destroyed instead.
     /// Without `is_checked` the state may have an incompatible shape.
@@ -29,6 +30,7 @@ private:
     std::shared_ptr<ActorLoop> loop_;
     const detail::ActorType* type_; ///< valid inside ActorLoop::call()
     decltype(detail::ActorType::state_as_json) as_json_;
+    wire::Shape shape_;
 };
 
 } // namespace muster::sharding

@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// SharedLinks: which shared_ptrs of a state point to one object, and their place in its bytes
+/// (internals/wire.md, Links).
+#include "shape.hpp"
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace muster::wire {
+
+/// The shared_ptrs that are not null are numbered from 0, in the order in which their bytes end.
+struct SharedLinks {
+    std::uint64_t pointers = 0;
+    /// Each pointer to a shared object, and the first pointer to that object. Ascending.
+    std::vector<std::pair<std::uint64_t, std::uint64_t>> firsts{};
+};
+
+/// Appends them to `bytes`, as a field that any reader skips. Nothing unless the root of `shape` is an
+/// object.
+std::optional<std::string> with_links(const Shape& shape, std::string_view bytes, const SharedLinks& links);
+
+struct UnlinkedValue {
+    std::string bytes{};
+    SharedLinks links{}; ///< none if a node that does not know them has changed the value
+};
+/// Undoes with_links(). Nothing if `bytes` have no links.
+std::optional<UnlinkedValue> without_links(const Shape& shape, std::string_view bytes);
+
+} // namespace muster::wire
