@@ -247,9 +247,12 @@ constexpr LogRow entities_log_codes[] = {
     {{"sharding.protocol.malformed"}, "warning", "a protocol message was unreadable"},
     {{"sharding.state.sharing_lost"},
      "warning",
-     "a hand-over or `save_interval` has written a `state` in which two `shared_ptr`s point to one object, "
-     "which makes it two, because the state is no struct or class or has its own `Serializer`; once per "
-     "type"},
+     "one object behind two `shared_ptr`s of a state becomes two, because the state has no place for links, "
+     "or this release cannot apply them; once per type"},
+    {{"sharding.state.order_lost"},
+     "warning",
+     "a container of a loaded state orders its elements differently than the written one, because "
+     "the state of a comparator is not stored; once per type"},
     {{"sharding.entity.threw"},
      "error",
      "`call` threw for the entity `key`; only a failed `save` loses its state"},

@@ -204,6 +204,10 @@ constexpr LogRow node_log_codes[] = {
      "error",
      "a typed message or reply of this peer [does not fit] the type that reads it; `error` names the field; "
      "once per peer and manifest"},
+    {{"node.message.order_lost"},
+     "warning",
+     "this process has decoded a message or another value whose container orders its elements "
+     "differently than the written one, because the state of a comparator is not stored; once per node"},
     {{"node.backlog.full"},
      "warning",
      "the `mailbox`, `topic`, `shard` or `lane` [stays full], with its depth and drops, or the `recipient` "

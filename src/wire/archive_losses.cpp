@@ -2,13 +2,16 @@
 #include "archive_losses.hpp"
 
 #include <algorithm>
+#include <atomic>
 #include <muster/wire/archive.hpp>
+#include <string_view>
 #include <utility>
 
 namespace muster::wire {
 namespace {
 
 thread_local ArchiveLosses* current_losses = nullptr;
+std::atomic<std::uint64_t> order_loss_count{0};
 
 } // namespace
 
@@ -17,25 +20,36 @@ ArchiveLosses::ArchiveLosses(SharedLinks links) noexcept
 
 ArchiveLosses::~ArchiveLosses() { current_losses = outer_; }
 
-std::any* ArchiveLosses::note_saved_pointer(const void* shared_object, bool is_mutable) {
+std::any* ArchiveLosses::note_saved_pointer(const void* type, const void* shared_object, bool is_mutable) {
     const std::uint64_t pointer = saved_pointers_++;
     if (shared_object == nullptr) return nullptr;
-    SavedObject& object = saved_objects_[shared_object];
+    SavedObject& object = saved_objects_.try_emplace(shared_object, SavedObject{type}).first->second;
     object.pointers.push_back(pointer);
     object.is_mutable = object.is_mutable || is_mutable;
+    object.has_other_type = object.has_other_type || object.type != type;
     return object.pointers.size() == 1 ? &object.owner : nullptr;
 }
 
-std::any* ArchiveLosses::note_loaded_pointer() {
+std::any* ArchiveLosses::note_loaded_pointer(const void* type, std::span<const std::byte> bytes) {
     const std::uint64_t pointer = loaded_pointers_++;
-    if (next_link_ == links_.firsts.size() || links_.firsts[next_link_].first != pointer) return nullptr;
-    return &loaded_objects_[links_.firsts[next_link_++].second];
+    if (!has_unused_links() || links_.firsts[next_link_].first != pointer) return nullptr;
+    const std::uint64_t first = links_.firsts[next_link_++].second;
+    const std::size_t digest =
+        std::hash<std::string_view>{}({reinterpret_cast<const char*>(bytes.data()), bytes.size()});
+    LoadedObject& object = loaded_objects_.try_emplace(first, LoadedObject{type, digest}).first->second;
+    if (object.type != type) {
+        has_linked_other_type_ = true;
+        return nullptr;
+    }
+    if (object.digest != digest) has_linked_other_bytes_ = true;
+    return &object.pointer;
 }
 
-SharedLinks ArchiveLosses::saved_links() const {
+std::optional<SharedLinks> ArchiveLosses::saved_links() const {
     SharedLinks links{saved_pointers_};
     for (const auto& [address, object] : saved_objects_) {
         if (!object.is_mutable || object.pointers.size() == 1) continue;
+        if (object.has_other_type) return std::nullopt;
         for (const std::uint64_t pointer : object.pointers)
             links.firsts.emplace_back(pointer, object.pointers.front());
     }
@@ -44,20 +58,35 @@ SharedLinks ArchiveLosses::saved_links() const {
 }
 
 bool ArchiveLosses::do_links_fit() const noexcept {
-    return links_.firsts.empty() || loaded_pointers_ == links_.pointers ||
-           (loaded_pointers_ == 0 && !has_skipped_fields_);
+    if (links_.firsts.empty()) return true;
+    if (has_linked_other_type_) return false;
+    if (loaded_pointers_ == links_.pointers) return true;
+    if (has_linked_other_bytes_) return false;
+    if (loaded_pointers_ > links_.pointers) return links_.may_more_follow;
+    // A skipped field can hold any number of pointers, so only those before it have a known number.
+    const std::uint64_t needed = std::min(loaded_pointers_, links_.firsts.back().first + 1);
+    return pointers_before_skip_.value_or(0) >= needed;
 }
 
-std::any* detail::note_saved_pointer(const void* shared_object, bool is_mutable) {
-    return current_losses ? current_losses->note_saved_pointer(shared_object, is_mutable) : nullptr;
+std::any* detail::note_saved_pointer(const void* type, const void* shared_object, bool is_mutable) {
+    return current_losses ? current_losses->note_saved_pointer(type, shared_object, is_mutable) : nullptr;
 }
 
-std::any* detail::note_loaded_pointer() {
-    return current_losses ? current_losses->note_loaded_pointer() : nullptr;
+std::any* detail::note_loaded_pointer(const void* type, std::span<const std::byte> bytes) {
+    return current_losses ? current_losses->note_loaded_pointer(type, bytes) : nullptr;
 }
 
 void detail::note_skipped_fields() noexcept {
     if (current_losses) current_losses->note_skipped_fields();
 }
+
+void detail::note_other_comparator() noexcept {
+    if (current_losses)
+        current_losses->note_other_comparator();
+    else
+        order_loss_count.fetch_add(1, std::memory_order_relaxed);
+}
+
+std::uint64_t unobserved_order_losses() noexcept { return order_loss_count.load(std::memory_order_relaxed); }
 
 } // namespace muster::wire

@@ -5,6 +5,8 @@
 #include <any>
 #include <cstdint>
 #include <map>
+#include <optional>
+#include <span>
 #include <vector>
 
 namespace muster::wire {
@@ -19,23 +21,36 @@ public:
     ArchiveLosses& operator=(const ArchiveLosses&) = delete;
 
     // As the functions of these names in archive.hpp.
-    std::any* note_saved_pointer(const void* shared_object, bool is_mutable);
-    std::any* note_loaded_pointer();
-    void note_skipped_fields() noexcept { has_skipped_fields_ = true; }
+    std::any* note_saved_pointer(const void* type, const void* shared_object, bool is_mutable);
+    std::any* note_loaded_pointer(const void* type, std::span<const std::byte> bytes);
+    void note_skipped_fields() noexcept {
+        if (!pointers_before_skip_) pointers_before_skip_ = loaded_pointers_;
+    }
+    void note_other_comparator() noexcept { has_other_comparator_ = true; }
 
-    /// Lists the objects that were saved through two shared_ptrs, and can change through one of them.
-    SharedLinks saved_links() const;
-    /// False if the loaded value has other shared_ptrs than its links count, which may then have joined the
-    /// wrong ones. A program that has replaced them all with another type needs no links.
+    /// Lists the objects that were saved through two shared_ptrs, and can change through one of them. Nothing
+    /// if the pointers to one of those have different types, which no reader can join.
+    std::optional<SharedLinks> saved_links() const;
+    /// False if the links may have joined the wrong pointers, because this program numbers them differently.
     bool do_links_fit() const noexcept;
+    /// Whether the links name a pointer that was not loaded.
+    bool has_unused_links() const noexcept { return next_link_ != links_.firsts.size(); }
     /// Whether a loaded object had fields that its reader lacks.
-    bool has_skipped_fields() const noexcept { return has_skipped_fields_; }
+    bool has_skipped_fields() const noexcept { return pointers_before_skip_.has_value(); }
+    bool has_other_comparator() const noexcept { return has_other_comparator_; }
 
 private:
     struct SavedObject {
+        const void* type = nullptr;
         std::any owner{};
         std::vector<std::uint64_t> pointers{};
         bool is_mutable = false;
+        bool has_other_type = false;
+    };
+    struct LoadedObject {
+        const void* type = nullptr;
+        std::size_t digest = 0; ///< of its bytes
+        std::any pointer{};
     };
 
     ArchiveLosses* const outer_;
@@ -44,8 +59,14 @@ private:
     const SharedLinks links_;
     std::size_t next_link_ = 0;
     std::uint64_t loaded_pointers_ = 0;
-    std::map<std::uint64_t, std::any> loaded_objects_; ///< by their first pointer
-    bool has_skipped_fields_ = false;
+    std::map<std::uint64_t, LoadedObject> loaded_objects_; ///< by their first pointer
+    std::optional<std::uint64_t> pointers_before_skip_;    ///< those loaded before the first skipped field
+    bool has_linked_other_type_ = false;
+    bool has_linked_other_bytes_ = false;
+    bool has_other_comparator_ = false;
 };
+
+/// Grows when any thread loads a container with another comparator, and no ArchiveLosses observes that.
+std::uint64_t unobserved_order_losses() noexcept;
 
 } // namespace muster::wire

@@ -8,6 +8,7 @@
 /// of the column's name, and differs whenever two builds write other bytes for the same value.
 #include "message_digest.hpp"
 
+#include "archive_losses.hpp"
 #include "base/byte_order.hpp"
 #include "value_parts.hpp"
 #include <algorithm>
@@ -76,6 +77,7 @@ public:
     MessageTrace(MessageReader reader, std::string_view root) : root_(root) {
         if (reader.load == nullptr) return;
         const auto bytes = std::as_bytes(std::span{root});
+        ArchiveLosses losses; // NOLINT(misc-const-correctness): it keeps this decoding from being reported
         try {
             IArchive archive{detail::Evolving{}, bytes, {}, this};
             reader.load(archive);

@@ -16,7 +16,8 @@ constexpr std::uint8_t links_marker = 0xff;
 constexpr std::size_t links_length_bytes = sizeof(std::uint32_t);
 
 /// The marker, the digest of the value without its links, and the fields of SharedLinks.
-using LinksField = std::tuple<std::uint8_t, std::uint64_t, std::uint64_t, decltype(SharedLinks::firsts)>;
+using LinksField =
+    std::tuple<std::uint8_t, std::uint64_t, std::uint64_t, decltype(SharedLinks::firsts), bool>;
 
 std::uint64_t digest_of_linked(std::string_view bytes) { return Hasher{"linked"}.add(bytes).finish().low; }
 
@@ -49,7 +50,8 @@ std::optional<std::string> with_links(const Shape& shape, std::string_view bytes
     const auto root = RootFrame::of(shape, bytes);
     if (!root) return std::nullopt;
     std::string fields{root->fields};
-    fields += bincode_of(LinksField{links_marker, digest_of_linked(bytes), links.pointers, links.firsts});
+    fields += bincode_of(LinksField{links_marker, digest_of_linked(bytes), links.pointers, links.firsts,
+                                    links.may_more_follow});
     append_little_endian<std::uint32_t>(fields,
                                         static_cast<std::uint32_t>(fields.size() - root->fields.size()));
     return RootFrame{root->version + linked_version, fields}.bytes();
@@ -63,12 +65,12 @@ std::optional<UnlinkedValue> without_links(const Shape& shape, std::string_view 
     const std::size_t length = read_little_endian<std::uint32_t>(root->fields, end);
     if (length > end) return std::nullopt;
     auto field = decode<LinksField>(std::as_bytes(std::span{root->fields}).subspan(end - length, length));
-    if (!field) return std::nullopt;
+    if (!field || std::get<0>(*field) != links_marker) return std::nullopt;
 
-    auto& [marker, digest, pointers, firsts] = *field;
+    auto& [marker, digest, pointers, firsts, may_more_follow] = *field;
     UnlinkedValue value{
         RootFrame{root->version - linked_version, root->fields.substr(0, end - length)}.bytes()};
-    if (digest == digest_of_linked(value.bytes)) value.links = {pointers, std::move(firsts)};
+    if (digest == digest_of_linked(value.bytes)) value.links = {pointers, std::move(firsts), may_more_follow};
     return value;
 }
 

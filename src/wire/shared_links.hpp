@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -16,6 +17,8 @@ struct SharedLinks {
     std::uint64_t pointers = 0;
     /// Each pointer to a shared object, and the first pointer to that object. Ascending.
     std::vector<std::pair<std::uint64_t, std::uint64_t>> firsts{};
+    /// The value ends with fields that its writer has only kept, so a reader may find further pointers there.
+    bool may_more_follow = false;
 };
 
 /// Appends them to `bytes`, as a field that any reader skips. Nothing unless the root of `shape` is an

@@ -29,6 +29,8 @@ public:
     Merged merge(const Shape& reader, std::string_view changed) const;
     /// False if they all belong to fields of structs, which every change keeps.
     bool can_be_lost(const Shape& reader) const;
+    /// Whether all of them follow the last field that the reader knows.
+    bool are_trailing() const noexcept { return !root_.is_whole && root_.inner.empty(); }
 
     /// A value with unknown fields in it.
     struct Place {

@@ -152,14 +152,13 @@ struct PriceLadder {
     std::set<int, Order> prices;
 };
 
-TEST_F(TypedTopics, AMessageThatWouldLoseItsOrderIsAnError) {
+TEST_F(TypedTopics, AMessageThatLosesItsOrderIsReportedOnce) {
     const auto ladders = receiver->subscribe<PriceLadder>("quotes").value();
-    for (const bool is_descending : {false, true}) {
+    for (const bool is_descending : {false, true, true}) {
         publish(PriceLadder{{{1, 2}, PriceLadder::Order{is_descending}}});
-        std::optional<bool> is_read;
-        ladders.async_next(1s, [&](const result<PriceLadder>& ladder) { is_read = ladder.has_value(); });
+        ladders.async_next(1s, [](const result<PriceLadder>& ladder) { EXPECT_TRUE(ladder); });
         world.network.run_for(3s);
-        EXPECT_EQ(is_read, !is_descending);
+        EXPECT_EQ(world[1].log->count("node.message.order_lost"), is_descending ? 1U : 0U);
     }
 }
 

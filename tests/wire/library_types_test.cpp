@@ -44,19 +44,28 @@ struct Modulo {
 using Heap = std::priority_queue<int, std::vector<int>, Direction>;
 
 template <class Container>
+void expect_kept_or_noted(const Container& value, const Container& constructed) {
+    ArchiveLosses losses;
+    EXPECT_EQ(reloaded(value, constructed).size(), value.size());
+    EXPECT_FALSE(losses.has_other_comparator());
+    EXPECT_EQ(reloaded(value, Container{}).size(), value.size());
+    EXPECT_TRUE(losses.has_other_comparator());
+}
+
+template <class Container>
 void expect_kept_or_refused(const Container& value, const Container& constructed) {
     EXPECT_EQ(reloaded(value, constructed).size(), value.size());
     Container plain;
     const auto loaded = Serializer<Container>::decode(plain, unhex(stored(value)));
     ASSERT_FALSE(loaded);
-    EXPECT_NE(loaded.error().message().find("another comparator"), std::string::npos);
+    EXPECT_NE(loaded.error().message().find("would lose elements"), std::string::npos);
 }
 
 TEST(SharedObjects, AreDuplicatedOnlyIfOneOfTheirPointersCanChangeThem) {
     const auto is_duplicated = [](const auto& pointers) {
         ArchiveLosses losses;
         reloaded(pointers);
-        return !losses.saved_links().firsts.empty();
+        return !losses.saved_links().value().firsts.empty();
     };
     const auto object = std::make_shared<int>();
     const std::shared_ptr<const int> constant = object;
@@ -79,7 +88,7 @@ template <class T>
 std::string linked_bytes(const T& value) {
     ArchiveLosses losses;
     const std::string bytes = plain_bytes(value);
-    return with_links(shape_for<T>(), bytes, losses.saved_links()).value();
+    return with_links(shape_for<T>(), bytes, losses.saved_links().value()).value();
 }
 template <class T>
 result<T> read_plainly(std::string_view bytes) {
@@ -157,11 +166,11 @@ TEST(SharedLinks, AreAStoredFormat) {
     const auto object = std::make_shared<int>(7);
     const std::string linked = linked_bytes(Twins{object, object});
     EXPECT_EQ(hex(std::as_bytes(std::span{linked})),
-              "ff3bfc02000040010e010efffd6f8cfecfe603c40602020000010010000000");
+              "ff3dfc02000040010e010efffd6f8cfecfe603c4060202000001000011000000");
     EXPECT_FALSE(without_links(shape_for<Twins>(), plain_bytes(Twins{object, object})));
 }
 
-TEST(SharedLinks, PointersOfDifferentTypesToOneObjectAreAnError) {
+TEST(SharedLinks, PointersOfDifferentTypesToOneObjectGetNone) {
     struct Box {
         int content = 0;
     };
@@ -169,7 +178,23 @@ TEST(SharedLinks, PointersOfDifferentTypesToOneObjectAreAnError) {
         std::shared_ptr<Box> box = std::make_shared<Box>();
         std::shared_ptr<int> content{box, &box->content};
     };
-    EXPECT_FALSE(read_linked<Aliases>(linked_bytes(Aliases{})));
+    ArchiveLosses losses;
+    plain_bytes(Aliases{});
+    EXPECT_FALSE(losses.saved_links());
+}
+
+TEST(SharedLinks, DamagedOnesLeaveTheValuesAsTheyAre) {
+    const auto object = std::make_shared<int>(7);
+    const std::string linked = linked_bytes(Twins{object, object});
+    for (std::size_t at = linked.rfind('\xff'); at < linked.size(); ++at)
+        for (int byte = 0; byte < 256; ++byte) {
+            std::string damaged = linked;
+            damaged[at] = static_cast<char>(byte);
+            const auto unlinked = without_links(shape_for<Twins>(), damaged);
+            ArchiveLosses losses{unlinked ? unlinked->links : SharedLinks{}};
+            const Twins read = read_plainly<Twins>(unlinked ? unlinked->bytes : damaged).value();
+            ASSERT_EQ(*read.one + *read.other, 14);
+        }
 }
 
 TEST(Comparators, OnlyThoseWithAStateNeedAClassAroundTheirContainer) {
@@ -185,16 +210,26 @@ TEST(Comparators, OnlyThoseWithAStateNeedAClassAroundTheirContainer) {
     EXPECT_EQ(*reloaded(std::vector<std::optional<Holder>>{Holder{}}).front().value().numbers.begin(), 2);
 }
 
-TEST(Comparators, StayAsConstructedAndAnotherOrderIsAnError) {
+TEST(Comparators, AnotherOrderKeepsAllElementsAndIsNoted) {
     const Direction reversed{true};
     const Heap heap{reversed, {20, 10, 30}};
     EXPECT_EQ(reloaded(heap, Heap{reversed}).top(), 10);
-    expect_kept_or_refused(heap, Heap{reversed});
-    expect_kept_or_refused<std::set<int, Direction>>({{1, 2}, reversed}, {{9}, reversed});
-    expect_kept_or_refused<std::multiset<int, Direction>>({{1, 1, 2}, reversed}, {{9}, reversed});
-    expect_kept_or_refused<std::map<int, int, Direction>>({{{1, 0}, {2, 0}}, reversed}, {{{9, 0}}, reversed});
-    expect_kept_or_refused<std::multimap<int, int, Direction>>({{{1, 0}, {1, 1}, {2, 0}}, reversed},
-                                                               {{{9, 0}}, reversed});
+    expect_kept_or_noted(heap, Heap{reversed});
+    expect_kept_or_noted<std::set<int, Direction>>({{1, 2}, reversed}, {{9}, reversed});
+    expect_kept_or_noted<std::multiset<int, Direction>>({{1, 1, 2}, reversed}, {{9}, reversed});
+    expect_kept_or_noted<std::map<int, int, Direction>>({{{1, 0}, {2, 0}}, reversed}, {{{9, 0}}, reversed});
+    expect_kept_or_noted<std::multimap<int, int, Direction>>({{{1, 0}, {1, 1}, {2, 0}}, reversed},
+                                                             {{{9, 0}}, reversed});
+}
+
+TEST(Comparators, OneThatWouldMergeElementsIsAnError) {
+    struct Coarse {
+        int step = 10;
+        bool operator()(int one, int other) const { return one / step < other / step; }
+    };
+    const Coarse fine{1};
+    expect_kept_or_refused<std::set<int, Coarse>>({{1, 2}, fine}, {{9}, fine});
+    expect_kept_or_refused<std::map<int, int, Coarse>>({{{1, 0}, {2, 0}}, fine}, {{{9, 0}}, fine});
     const Modulo ten{10};
     expect_kept_or_refused<std::unordered_set<int, Modulo, Modulo>>({{1, 2}, 4, ten, ten},
                                                                     {{9}, 4, ten, ten});

@@ -154,6 +154,30 @@ TEST_F(StateTypes, ASaveKeepsAnObjectBehindTwoPointers) {
     EXPECT_EQ(get(savers), 1);
 }
 
+TEST_F(StateTypes, ADurableActorOpensTheLinkedStateOfAPlainOne) {
+    struct Plain : Actor<Plain, Get> {
+        awaitable<long> on(Get /*message*/) {
+            state.set(1);
+            co_await save();
+            co_return state.get();
+        }
+        Indexes state;
+    };
+    struct Kept : DurableActor<Kept, Get> {
+        long on(Get /*message*/) { return state.by_id ? state.get() : 0; }
+        Indexes state;
+    };
+    options.store = std::make_shared<MemoryEntityStore>();
+    const auto plain = Actors<Plain>::start(world[add_node()].daemon(), options).value();
+    EXPECT_EQ(get(plain), 1);
+    add_node();
+    run_for(2s);
+    EXPECT_TRUE(leave(0));
+    const DurableActorOptions durable{.name = options.name, .count = options.count, .store = options.store};
+    EXPECT_EQ(get(Actors<Kept>::start(world[1].daemon(), durable).value()), 2);
+    EXPECT_THAT(logged("sharding.state.sharing_lost"), HasSubstr("between releases"));
+}
+
 struct Pair {
     std::shared_ptr<long> first, second;
     void set(long objects) {
@@ -179,9 +203,52 @@ TEST_F(StateTypes, ANewerReleaseKeepsTheSharing) { EXPECT_EQ((moved<Pair, Longer
 
 TEST_F(StateTypes, AnOlderReleaseKeepsTheSharing) { EXPECT_EQ((moved<LongerPair<long>, Pair>(1, 2)), 1); }
 
-TEST_F(StateTypes, AReleaseThatLacksOneOfThePointersDoesNotStart) {
-    EXPECT_ANY_THROW((moved<LongerPair<std::shared_ptr<long>>, Pair>(1, 2)));
+TEST_F(StateTypes, AnAppendedPointerRollsBackAndForward) {
+    using Newer = Actors<Holder<LongerPair<std::shared_ptr<long>>>>;
+    const auto first = Newer::start(world[add_node()].daemon(), options, 1L).value();
+    EXPECT_EQ(get(first), 1);
+    const auto older = Actors<Holder<Pair>>::start(world[add_node()].daemon(), options, 2L).value();
+    run_for(2s);
+    EXPECT_TRUE(leave(0));
+    EXPECT_EQ(get(older), 1);
+    EXPECT_THAT(logged("sharding.state.sharing_lost"), HasSubstr("between releases")); // of the appended one
+
+    const auto again = Newer::start(world[add_node()].daemon(), options, 2L).value();
+    run_for(2s);
+    EXPECT_TRUE(leave(1));
+    EXPECT_EQ(get(again), 1);
+}
+
+/// Its later release has a pointer before those that share an object.
+template <class Head>
+struct HeadedPair {
+    Head head{};
+    Pair pair{};
+    void set(long objects) { pair.set(objects); }
+    long get() const { return pair.get(); }
+};
+struct Head {
+    long id = 0;
+};
+struct LongerHead {
+    long id = 0;
+    std::shared_ptr<long> appended = std::make_shared<long>();
+};
+
+TEST_F(StateTypes, AnOlderReleaseThatCannotNumberThePointersDoesNotStart) {
+    EXPECT_ANY_THROW((moved<HeadedPair<LongerHead>, HeadedPair<Head>>(1, 2)));
     EXPECT_THAT(failure, HasSubstr("shared_ptrs"));
+}
+
+TEST_F(StateTypes, ANewerReleaseThatCannotNumberThePointersJoinsNone) {
+    struct Unique {
+        std::unique_ptr<long> pointer = std::make_unique<long>();
+    };
+    struct Shared {
+        std::shared_ptr<long> pointer;
+    };
+    EXPECT_EQ((moved<HeadedPair<Unique>, HeadedPair<Shared>>(1, 1)), 2);
+    EXPECT_THAT(logged("sharding.state.sharing_lost"), HasSubstr("between releases"));
 }
 
 struct Ranking {
@@ -195,11 +262,14 @@ struct Ranking {
     long get() const { return heap.top(); }
 };
 
-TEST_F(StateTypes, AHeapKeepsTheComparatorOfTheEntitysConstructor) { EXPECT_EQ(moved<Ranking>(-1, -1), -1); }
+TEST_F(StateTypes, AHeapKeepsTheComparatorOfTheEntitysConstructor) {
+    EXPECT_EQ(moved<Ranking>(-1, -1), -1);
+    EXPECT_EQ(logged("sharding.state.order_lost"), "");
+}
 
-TEST_F(StateTypes, AnEntityDoesNotStartWithAnotherOrder) {
-    EXPECT_ANY_THROW(moved<Ranking>(-1, 1));
-    EXPECT_THAT(failure, HasSubstr("comparator"));
+TEST_F(StateTypes, AnotherComparatorIsReported) {
+    EXPECT_EQ(moved<Ranking>(-1, 1), 1);
+    EXPECT_THAT(logged("sharding.state.order_lost"), HasSubstr("name=probes"));
 }
 
 } // namespace

@@ -151,6 +151,14 @@ void ActorContext::report_sharing(std::string_view advice) const {
                  {{"name", options.name}, {"advice", std::string{advice}}});
 }
 
+void ActorContext::report_losses(const wire::ArchiveLosses& losses) const {
+    if (losses.has_other_comparator() && !has_reported_comparator_.exchange(true))
+        node.log(LogLevel::Warning, "sharding.state.order_lost",
+                 {{"name", options.name},
+                  {"advice", "a container was written with another comparator, whose state is not stored; "
+                             "set it in the constructor of the class that holds the container"}});
+}
+
 void ActorContext::add_entities(std::int64_t keys) noexcept {
     entities.fetch_add(static_cast<std::size_t>(keys), std::memory_order_relaxed);
     node.with_runtime([this, keys](net::Runtime&) { held_->add(keys); });

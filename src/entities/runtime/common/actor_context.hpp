@@ -7,6 +7,7 @@
 #include "entities/shards/group/group_impl.hpp"
 #include "message_shapes.hpp"
 #include "records.hpp"
+#include "wire/archive_losses.hpp"
 #include <atomic>
 #include <map>
 #include <muster/sharding/actor/base.hpp>
@@ -86,7 +87,9 @@ struct ActorContext {
     /// Logs, at a limited rate, the ticks of a periodic reminder that had no turn of their own.
     void note_skipped_ticks(std::string_view key, std::string_view during, std::uint64_t ticks,
                             Instant now) const;
-    /// Logs once that a write or a hand-over has made two objects of one behind two shared_ptrs.
+    /// Warns of each kind of loss once.
+    void report_losses(const wire::ArchiveLosses& losses) const;
+    /// Logs once that a state has made two objects of one behind two shared_ptrs.
     void report_sharing(std::string_view advice) const;
     void add_entities(std::int64_t keys) noexcept;
     void count_start() const;
@@ -125,6 +128,7 @@ private:
     mutable std::atomic<Instant> oversized_quiet_until_{Instant::min()};
     mutable std::atomic<Instant> skipped_quiet_until_{Instant::min()};
     mutable std::atomic<bool> has_reported_sharing_{false};
+    mutable std::atomic<bool> has_reported_comparator_{false};
 };
 
 /// Where a node receives the messages about a type that are not for one of its keys.
