@@ -247,11 +247,11 @@ constexpr LogRow entities_log_codes[] = {
     {{"sharding.protocol.malformed"}, "warning", "a protocol message was unreadable"},
     {{"sharding.state.sharing_lost"},
      "warning",
-     "a hand-over or `save_interval` has written a plain `Actor` in which two `shared_ptr`s point to one "
-     "object, which makes it two; once per type"},
+     "one object behind two `shared_ptr`s of a state becomes two, because the state has no place for links, "
+     "or this release cannot apply them; once per type"},
     {{"sharding.state.order_lost"},
      "warning",
-     "a container of a loaded state orders or merges its elements differently than the written one, because "
+     "a container of a loaded state orders its elements differently than the written one, because "
      "the state of a comparator is not stored; once per type"},
     {{"sharding.entity.threw"},
      "error",

@@ -209,7 +209,7 @@ constexpr LogRow node_log_codes[] = {
      "once per peer and manifest"},
     {{"node.message.order_lost"},
      "warning",
-     "this process has decoded a message or another value whose container orders or merges its elements "
+     "this process has decoded a message or another value whose container orders its elements "
      "differently than the written one, because the state of a comparator is not stored; once per node"},
     {{"node.backlog.full"},
      "warning",

@@ -89,7 +89,7 @@ struct ActorContext {
                             Instant now) const;
     /// Warns of each kind of loss once.
     void report_losses(const wire::ArchiveLosses& losses) const;
-    /// Logs once that a state with one object behind two shared_ptrs was written or handed over.
+    /// Logs once that a state has made two objects of one behind two shared_ptrs.
     void report_sharing(std::string_view advice) const;
     void add_entities(std::int64_t keys) noexcept;
     void count_start() const;
