@@ -216,7 +216,7 @@ TEST_F(GroupBadInput, AnEndThatNeverCompletesDelaysOnlyItsShard) {
     EXPECT_EQ(begins[0].back().start.origin, StateOrigin::Lost);
 }
 
-TEST_F(GroupBadInput, AStateAboveTheLimitStaysOnItsHostUntilThatOneLeaves) {
+TEST_F(GroupBadInput, AStateAboveTheLimitStaysOnItsHostAndMovesWhenThatOneLeaves) {
     options.state_bytes_max = 10;
     form(2, 1);
     for (std::size_t shard = 0; shard < count; ++shard) state(shard) = "eleven byte";
@@ -225,11 +225,14 @@ TEST_F(GroupBadInput, AStateAboveTheLimitStaysOnItsHostUntilThatOneLeaves) {
     EXPECT_EQ(shards_on(0).size(), count);
     for (std::size_t shard = 0; shard < count; ++shard) EXPECT_EQ(state(shard), "eleven byte");
     EXPECT_THAT(last_failure(0), HasSubstr("state_bytes_max"));
-    state(1).pop_back();
-    EXPECT_EQ(leave(0).error(), Errc::too_large);
+    std::string copied_in_steps(std::size_t{17} << 20, 'x');
+    copied_in_steps.back() = 'y';
+    state(1) = copied_in_steps;
+    EXPECT_TRUE(leave(0));
     ASSERT_TRUE(settle());
-    EXPECT_EQ(begins[0].back().start.origin, StateOrigin::Lost);
-    EXPECT_EQ(state(1), "eleven byt");
+    EXPECT_EQ(begins[0].back().start.origin, StateOrigin::HandedOver);
+    EXPECT_EQ(state(0), "eleven byte");
+    EXPECT_TRUE(state(1) == copied_in_steps);
 }
 
 TEST_F(GroupBadInput, AHandlerThatThrowsFailsItsAskAndNothingElse) {

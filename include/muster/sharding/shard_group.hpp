@@ -55,8 +55,8 @@ struct ShardGroupOptions {
     /// Every token is higher. Read it from the store, so that tokens also rise across a restart of the whole
     /// cluster. The epoch must be below 2^62.
     FencingToken token_floor{};
-    /// A shard with a larger state begins again on its host and stays there. When that host leaves, the state
-    /// is lost and the leave fails. At most 1 GiB.
+    /// A shard with a larger state begins again on its host and moves only when that host leaves, since
+    /// its messages wait for the whole move. At most 1 GiB.
     std::size_t state_bytes_max = std::size_t{64} << 20;
     /// Messages that wait on this node for an owner, with about 200 bytes of overhead each. Beyond it
     /// tell() answers Full. One shard gets half of what the others leave.

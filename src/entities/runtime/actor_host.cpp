@@ -237,6 +237,8 @@ void ActorHost::end(Shard shard, UniqueFunction<void()> done) {
 bool ActorHost::end_some(Shard shard, net::TimeBudget& budget) {
     const EntityTable::SaveFailed failed = [this](std::string_view key, const std::string& why) {
         context().report(Trouble::KeyLost, key, "move", {Errc::closed, {}, why});
+        context().node.fail_leave(
+            {Errc::closed, "entities " + context().options.name, "a state was lost in a move: " + why});
     };
     Hosted& hosted = shards_[shard];
     // After a halt no key may be lent, since the lender has dropped its loans.

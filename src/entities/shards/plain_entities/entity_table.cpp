@@ -18,8 +18,7 @@ constexpr char entity_format = 1;
 constexpr std::size_t entity_count_at = 2;
 constexpr std::size_t entity_header_bytes = 6;
 constexpr std::size_t entity_lengths_bytes = 8;
-/// Slot::mark holds offsets.
-constexpr std::size_t entity_records_bytes_max = std::numeric_limits<std::uint32_t>::max();
+constexpr std::size_t entity_state_bytes_max = std::numeric_limits<std::uint32_t>::max();
 
 std::size_t length_at(std::string_view bytes, std::size_t at) noexcept {
     std::uint32_t length = 0;
@@ -34,7 +33,7 @@ void set_length_at(std::string& bytes, std::size_t at, std::size_t length) noexc
 void append_entity_record(std::string& out, std::string_view key, std::string_view state) {
     const std::size_t at = std::max(out.size(), entity_header_bytes);
     const std::size_t end = at + entity_lengths_bytes + key.size() + state.size();
-    if (end > entity_records_bytes_max) throw std::length_error{"the states of the shard exceed 4 GiB"};
+    if (state.size() > entity_state_bytes_max) throw std::length_error{"the state exceeds 4 GiB"};
     out.resize(end);
     set_length_at(out, at, key.size());
     set_length_at(out, at + 4, state.size());
@@ -56,19 +55,20 @@ result<std::unique_ptr<EntityTable>> EntityTable::load(std::uint64_t seed, std::
 
 bool EntityTable::index_records() {
     const std::size_t bytes = records_.size();
-    if (bytes < entity_header_bytes || bytes > entity_records_bytes_max || records_[0] != entity_format)
-        return false;
+    if (bytes < entity_header_bytes || records_[0] != entity_format) return false;
     has_lost_states_ = has_lost_states_ || records_[1] != 0;
     const std::size_t count = length_at(records_, entity_count_at);
     if (count > bytes / entity_lengths_bytes) return false;
     resize_for(count);
+    offsets_.reserve(count);
     std::size_t at = entity_header_bytes;
     for (; size_ < count; ++size_) {
         if (bytes - at < entity_lengths_bytes) return false;
         const std::size_t record =
             entity_lengths_bytes + length_at(records_, at) + length_at(records_, at + 4);
         if (bytes - at < record) return false;
-        Slot slot{.mark = static_cast<std::uint32_t>(at)};
+        offsets_.push_back(at);
+        Slot slot{.mark = static_cast<std::uint32_t>(offsets_.size())};
         slot.hash = hash_of(key_of(slot));
         place(std::move(slot));
         at += record;
@@ -143,7 +143,7 @@ EntityTable::Slot& EntityTable::insert(std::string_view key, std::unique_ptr<Ent
 /// Backward-shift deletion leaves no tombstones, so passivation does not lengthen the probes.
 void EntityTable::erase(Slot& slot) noexcept {
     auto gap = static_cast<std::size_t>(&slot - slots_.data());
-    if (!slot.entity && --dormant_ == 0) std::string{}.swap(records_);
+    if (!slot.entity) release_record();
     slot = {};
     for (std::size_t at = home(gap + 1); slots_[at].is_used(); at = home(at + 1))
         if (home(at - slots_[at].hash) >= home(at - gap))
@@ -155,7 +155,13 @@ void EntityTable::wake(Slot& slot, std::unique_ptr<Entity> entity) {
     entity->key_ = key_of(slot);
     slot.entity = std::move(entity);
     slot.mark = 0;
-    if (--dormant_ == 0) std::string{}.swap(records_);
+    release_record();
+}
+
+void EntityTable::release_record() noexcept {
+    if (--dormant_ != 0) return;
+    std::string{}.swap(records_);
+    std::vector<std::size_t>{}.swap(offsets_);
 }
 
 std::unique_ptr<Entity> EntityTable::replace(Slot& slot, std::unique_ptr<Entity> entity) {
@@ -165,12 +171,13 @@ std::unique_ptr<Entity> EntityTable::replace(Slot& slot, std::unique_ptr<Entity>
 
 std::string_view EntityTable::key_of(const Slot& slot) const noexcept {
     if (slot.entity) return slot.entity->key_;
-    return {records_.data() + slot.mark + entity_lengths_bytes, length_at(records_, slot.mark)};
+    const std::size_t at = offset_of(slot);
+    return {records_.data() + at + entity_lengths_bytes, length_at(records_, at)};
 }
 
 std::string_view EntityTable::state_of(const Slot& dormant) const noexcept {
     const std::string_view key = key_of(dormant);
-    return {key.data() + key.size(), length_at(records_, dormant.mark + 4)};
+    return {key.data() + key.size(), length_at(records_, offset_of(dormant) + 4)};
 }
 
 void EntityTable::shrink() {

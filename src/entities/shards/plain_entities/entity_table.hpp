@@ -26,7 +26,7 @@ public:
 
         std::unique_ptr<Entity> entity; ///< null: dormant or unused
         std::uint32_t hash = 0;
-        /// With an entity: the caller's time of its last use. Dormant: the offset of its record.
+        /// With an entity: the caller's time of its last use. Dormant: the number of its record, from 1.
         std::uint32_t mark = 0;
     };
     using SaveFailed = std::function<void(std::string_view key, const std::string& why)>;
@@ -69,6 +69,8 @@ public:
 private:
     explicit EntityTable(std::uint64_t seed) noexcept : seed_(seed) {}
     bool index_records();
+    std::size_t offset_of(const Slot& dormant) const noexcept { return offsets_[dormant.mark - 1]; }
+    void release_record() noexcept;
     std::uint32_t hash_of(std::string_view key) const noexcept;
     std::size_t home(std::size_t hash) const noexcept { return hash & (slots_.size() - 1); }
     Slot& place(Slot slot) noexcept;
@@ -78,8 +80,9 @@ private:
     std::uint64_t seed_;
     std::size_t size_ = 0;
     std::size_t dormant_ = 0;
-    std::string records_;  ///< freed when the last dormant state wakes
-    std::string unloaded_; ///< empty, or room for the header and then the records
+    std::string records_;              ///< freed when the last dormant state wakes
+    std::vector<std::size_t> offsets_; ///< of the records, which may exceed 4 GiB together
+    std::string unloaded_;             ///< empty, or room for the header and then the records
     std::size_t unloaded_count_ = 0;
     std::size_t unload_at_ = 0; ///< where next_to_unload() looks first
     bool has_lost_states_ = false;

@@ -1,7 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "arrivals.hpp"
 
+#include <new>
+
 namespace muster::sharding {
+namespace {
+
+/// A state that grew part by part would be copied whole on the loop, which would stall the move.
+bool reserve_state(Offer& offer) {
+    try {
+        offer.bytes.reserve(offer.state_bytes);
+        return true;
+    } catch (const std::bad_alloc&) {
+        return false;
+    }
+}
+
+} // namespace
 
 Arrivals::Arrivals(const GroupSettings& settings, Roster& roster, Holdings& holdings, Tenures& tenures,
                    Port& port)
@@ -16,9 +31,11 @@ void Arrivals::on(NodeId from, Offer offer, FencingToken routed) {
     const bool is_stale = offer.tenure <= std::max(highest_[shard], routed) ||
                           (known && offer.tenure <= known->name) || holdings_.find(shard) != nullptr;
     if (is_stale) port_.count(Tally::Stale);
-    const bool fits = offer.bytes.size() <= offer.state_bytes && offer.state_bytes <= limits::state_bytes_max;
+    const bool fits =
+        offer.bytes.size() <= offer.state_bytes && offer.state_bytes <= settings_.offer_limit.bytes;
     // A survey may miss a host that is not ready.
-    if (is_stale || !fits || !settings_.is_host || !roster_.is_ready() || holdings_.is_leaving())
+    if (is_stale || !fits || !settings_.is_host || !roster_.is_ready() || holdings_.is_leaving() ||
+        !reserve_state(offer))
         return roster_.send(from, OfferReply{shard, offer.tenure, false});
     highest_[shard] = offer.tenure;
     accept_if_complete(offers_.insert_or_assign(shard, Held{from, std::move(offer)}).first->second);

@@ -39,6 +39,14 @@ void Departures::on_parked(Shard shard, Instant now) {
     Move& move = moves_.at(shard);
     if (move.phase != Phase::Ending) return;
     if (!standings_.can_receive(move.target.node) || !holdings_.prepare_move(shard)) return abort(shard);
+    const std::size_t state_bytes = holdings_.find(shard)->state.size();
+    if (state_bytes > standings_.of(move.target.node)->offer_limit.bytes) {
+        if (const NodeId other = standings_.receiver_of(shard, state_bytes); other != NodeId::None) {
+            abort(shard);
+            return start(shard, other, NodeId::None);
+        }
+        holdings_.drop_state(shard);
+    }
     move.phase = Phase::Offered;
     move.tenure = tenures_.next_token(shard);
     Target& target = targets_.at(move.target.node);

@@ -10,6 +10,16 @@ namespace muster::sharding {
 namespace {
 
 constexpr BackOff begin_back_off{std::chrono::milliseconds{100}, std::chrono::milliseconds{6400}};
+/// The copy of a gigabyte takes about a second, for which the loop must not stall.
+constexpr std::size_t copy_step_bytes = std::size_t{16} << 20;
+constexpr std::chrono::milliseconds copy_step_pause{1};
+
+/// True when the copy is complete.
+bool copy_some(const std::string& state, std::string& copy) {
+    copy.reserve(state.size());
+    copy.append(state, copy.size(), copy_step_bytes);
+    return copy.size() == state.size();
+}
 
 } // namespace
 
@@ -53,26 +63,35 @@ bool Holdings::park(Shard shard) {
     Held& held = shards_.at(shard);
     if (held.phase == Phase::Beginning) held.must_end = true;
     if (held.phase == Phase::Running) end(shard, held);
-    if (held.phase == Phase::Parked) held.token.reset();
-    return held.phase == Phase::Parked;
+    if (held.phase != Phase::Parked) return false;
+    held.token.reset();
+    std::string{}.swap(held.copy);
+    return true;
 }
 
 bool Holdings::prepare_move(Shard shard) {
     const CheckOnReturn checked{[this, shard] { check(shard); }};
+    const std::size_t bytes = shards_.at(shard).state.size();
+    if (is_leaving_ || bytes <= settings_.state_bytes_max) return true;
+    port_.report(Incident::StateTooLarge,
+                 error_of(shard, Errc::too_large,
+                          "its state has " + std::to_string(bytes) + " bytes, and state_bytes_max is " +
+                              std::to_string(settings_.state_bytes_max) +
+                              "; it stays until this node leaves"));
+    if (pinned_.insert(shard).second) ++version_;
+    return false;
+}
+
+void Holdings::drop_state(Shard shard) {
+    const CheckOnReturn checked{[this, shard] { check(shard); }};
     Held& held = shards_.at(shard);
-    if (held.state.size() <= settings_.state_bytes_max) return true;
-    const std::string cause = "its state has " + std::to_string(held.state.size()) +
-                              " bytes, and state_bytes_max is " + std::to_string(settings_.state_bytes_max);
-    report_loss(Incident::StateTooLarge,
-                error_of(shard, Errc::too_large,
-                         cause + (is_leaving_ ? "; the state is lost" : "; it stays on this node")));
-    if (!is_leaving_) {
-        if (pinned_.insert(shard).second) ++version_;
-        return false;
-    }
+    report_loss(
+        Incident::StateTooLarge,
+        error_of(shard, Errc::too_large,
+                 "its state has " + std::to_string(held.state.size()) +
+                     " bytes, and the remaining hosts run a release that accepts 1 GiB; the state is lost"));
     std::string{}.swap(held.state);
     held.origin = StateOrigin::Lost;
-    return true;
 }
 
 std::optional<Shard> Holdings::take_changed() {
@@ -191,9 +210,13 @@ void Holdings::tend(Instant now) {
         if (at == shards_.end() || overdue_.contains(shard)) continue;
         Held& held = at->second;
         if (held.phase != Phase::Parked || !held.token) continue;
+        if (!copy_some(held.state, held.copy)) {
+            held.begin_at = now + copy_step_pause;
+            begins_.emplace(held.begin_at, shard);
+            continue;
+        }
         held.phase = Phase::Beginning;
-        // The state is copied, in case the begin fails.
-        port_.call_begin({shard, held.state, held.origin, *held.token}, held.is_unlent);
+        port_.call_begin({shard, std::exchange(held.copy, {}), held.origin, *held.token}, held.is_unlent);
     }
     if (!begins_.empty()) due_ = begins_.begin()->first;
 }

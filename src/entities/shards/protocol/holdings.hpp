@@ -34,6 +34,7 @@ public:
     struct Held {
         Phase phase = Phase::Parked;
         std::string state{};
+        std::string copy{}; ///< the first bytes of the copy that begin gets; `state` stays in case it fails
         StateOrigin origin{};
         /// It was created anew while no host ran a lent key, and has not begun since.
         bool is_unlent = false;
@@ -52,8 +53,10 @@ public:
     void begin(Shard shard, FencingToken token);
     /// Ends the shard, or withdraws its begin. True if it is parked already.
     bool park(Shard shard);
-    /// False, and the parked shard is pinned, if its state is too large. A leaving host drops that state.
+    /// False, and the parked shard is pinned, if its state is above state_bytes_max and this host stays.
     bool prepare_move(Shard shard);
+    /// No host accepts the state of this parked shard, which fails the leave.
+    void drop_state(Shard shard);
     /// The next shard that has started to run or has been parked by a call.
     std::optional<Shard> take_changed();
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The messages of a shard group and their encoding (internals/sharding.md, Messages).
+#include "entities/shards/limits.hpp"
 #include "ids.hpp"
 #include <optional>
 #include <string>
@@ -46,6 +47,11 @@ struct Ping {};
 struct Hail {
     std::uint64_t number = 0;
 };
+/// The largest state that a host accepts. It ends its message, and 0.14.0 does not send it.
+struct OfferLimit {
+    std::uint64_t bytes = limits::state_bytes_max;
+    bool operator==(const OfferLimit&) const = default;
+};
 /// What others need to know to choose targets. It is sent to all whenever it changes.
 struct Standing {
     std::uint64_t hail = 0; ///< the one that this answers, or 0
@@ -54,10 +60,11 @@ struct Standing {
     bool is_failing = false;
     std::uint32_t weight = 1;
     std::vector<Shard> shunned{}; ///< their begin keeps failing on this host; ascending
-    std::vector<Shard> pinned{};  ///< their state is too large to move
+    std::vector<Shard> pinned{};  ///< their state is so large that only a leave moves it
     Epoch epoch = 0;              ///< for the status of a newcomer; a change of it alone is not sent
     bool is_sending = false;      ///< it is leaving, and its last messages are still to come.
     std::string misfit{};         ///< why the stored states do not fit this host, if they do not
+    OfferLimit offer_limit{};
     bool operator==(const Standing&) const = default;
 };
 

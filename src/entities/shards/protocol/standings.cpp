@@ -97,7 +97,8 @@ void Standings::publish() {
             .pinned = {holdings_.pinned().begin(), holdings_.pinned().end()},
             .epoch = own_.epoch,
             .is_sending = is_sending,
-            .misfit = misfit_};
+            .misfit = misfit_,
+            .offer_limit = settings_.offer_limit};
     if (shuns_all) {
         own_.shunned.resize(settings_.count);
         std::iota(own_.shunned.begin(), own_.shunned.end(), Shard{0});
@@ -141,6 +142,16 @@ bool Standings::can_receive(NodeId node) const {
     if (!entry || !entry->is_host() || !standing || !standing->is_ready) return false;
     const auto worst = holdings_.is_leaving() ? Placement::Health::Accused : Placement::Health::Failing;
     return health_of(node, peers_.at(node)) <= worst;
+}
+
+NodeId Standings::receiver_of(Shard shard, std::size_t state_bytes) const {
+    std::map<Placement::Health, std::vector<NodeId>> by_health;
+    for (const auto& [id, peer] : peers_)
+        if (id != roster_.self() && can_receive(id) && state_bytes <= of(id)->offer_limit.bytes)
+            by_health[health_of(id, peer)].push_back(id);
+    if (by_health.empty()) return NodeId::None;
+    const std::vector<NodeId>& best = by_health.begin()->second;
+    return best[shard % best.size()];
 }
 
 bool Standings::is_complete() const {

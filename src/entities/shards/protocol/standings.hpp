@@ -47,6 +47,8 @@ public:
 
     /// Whether the host may be offered a shard now. Only a leaver offers to an accused one.
     bool can_receive(NodeId node) const;
+    /// One of the healthiest other hosts that can receive a state of this size, or None.
+    NodeId receiver_of(Shard shard, std::size_t state_bytes) const;
     const std::set<NodeId>& accused() const noexcept { return accused_; }
     /// Null until it is known.
     const Standing* of(NodeId node) const;
