@@ -56,7 +56,12 @@ struct CountedText {
     std::string text;
 };
 
-struct Ledger : DurableActor<Ledger, Add, Later> {
+struct Padded : Text {
+    static constexpr auto manifest = "padded";
+};
+
+struct Ledger : DurableActor<Ledger, Add, Padded, Later> {
+    void on(const Padded& /*message*/) { state.text += 'p'; }
     std::string on(const Add& add) {
         remind("look", Later{}, 1s);
         return state.text += add.text;
@@ -462,19 +467,44 @@ TEST_F(BusyJournal, GetsMoreCommittedTellsThanMayWaitForItsShard) {
     EXPECT_EQ(*handled, tells);
 }
 
-TEST_F(BusyJournal, FailsATellInItsTurnOnceTheQueueIsFullAndLogsWhatACommitAddsBeyondThat) {
-    const auto tell = [this](Journal& self) { self.actors().tell("busy", with<Add>(large)).value(); };
+TEST_F(BusyJournal, FailsATellInItsTurnOnceTheQueueIsFullAndDropsNoneThatItHasAccepted) {
+    constexpr int tells = 150;
+    const std::string counted(large.size(), 'y');
+    const auto handled = std::make_shared<int>(0);
+    play(counted, [handled](Journal& self) {
+        self.state.clear();
+        ++*handled;
+    });
+    const auto tell = [counted](Journal& self) { self.actors().tell("busy", with<Add>(counted)).value(); };
     play("one", tell);
-    play("many", [&](Journal& self) {
-        for (int count = 0; count < 150; ++count) tell(self);
+    play("many", [tell](Journal& self) {
+        for (int count = 0; count < tells; ++count) tell(self);
     });
     ASSERT_TRUE(write("a", "many"));
-    const auto dropped = total("sharding.key.dropped_message");
-    EXPECT_GT(dropped, 0);
-    EXPECT_THAT(logged("sharding.key.dropped_message"), HasSubstr("name=probes key=busy during=add"));
+    EXPECT_THAT(write("a", "one"), FailsWith(Errc::limit_reached, HasSubstr("wait for this key")));
+    run_for(100s);
+    EXPECT_EQ(total("sharding.key.dropped_message"), 0);
+    EXPECT_EQ(*handled, tells);
+}
 
-    EXPECT_THAT(write("a", "one"), FailsWith(Errc::limit_reached, HasSubstr("too many messages wait")));
-    EXPECT_EQ(total("sharding.key.dropped_message"), dropped);
+TEST_F(DurableNodes, ATellToAFullShardFailsInItsTurnOrWaitsForRoom) {
+    constexpr int tells = 250;
+    add_journals(1);
+    const DurableActorOptions ledgers{.name = "ledgers", .count = 12, .store = store};
+    const auto proxy = Actors<Ledger>::start_proxy(world[0].daemon(), ledgers).value();
+    // It has no host yet, so the tells fill the shard's buffer and then its waiting line.
+    const std::string padding(300'000, 'x');
+    play("one", [&](Journal&) { proxy.tell("k", with<Add>("refused")).value(); });
+    play("many", [&](Journal&) {
+        for (int told = 0; told < tells; ++told) proxy.tell("k", with<Padded>(padding)).value();
+    });
+    ASSERT_TRUE(write("a", "many"));
+    EXPECT_THAT(write("a", "one"), FailsWith(Errc::limit_reached, HasSubstr("wait for its shard")));
+
+    const auto host = Actors<Ledger>::start(world[add_node()].daemon(), ledgers).value();
+    run_for(30s);
+    EXPECT_EQ(total("sharding.key.dropped_message"), 0);
+    EXPECT_EQ(ask(proxy, "k", Later{}).value(), std::string(tells, 'p'));
 }
 
 TEST_F(DurableNodes, ASingletonTakesSendsOnlyWithoutAKeyAndKeepsItsRepliesInAMove) {

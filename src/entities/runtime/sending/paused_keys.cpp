@@ -39,6 +39,7 @@ struct PausedKeys::Waiting {
     Slice large;
     Caller caller;
     Instant deadline;
+    Router::LineLimit limit;
     Line::Position position{};
     Registration timeout{};
 };
@@ -65,12 +66,20 @@ bool PausedKeys::has_room(const Line& line, std::size_t bytes) const noexcept {
                              reserve_beside(paused_tell_bytes_max));
 }
 
-bool PausedKeys::is_full_for(const detail::ActorRequest& request) const {
-    if (count_.load(std::memory_order_acquire) == 0) return false;
-    const std::scoped_lock lock{mutex_};
-    const auto found = keys_.find(request.key);
-    return found != keys_.end() && found->second.refuses(request.interleaves) &&
-           !has_room(found->second.waiting, waiting_bytes_of(request, {}));
+PausedKeys::FullLine PausedKeys::full_line_for(const detail::ActorRequest& request) const {
+    if (count_.load(std::memory_order_acquire) != 0) {
+        const std::scoped_lock lock{mutex_};
+        const auto found = keys_.find(request.key);
+        if (found != keys_.end() && found->second.refuses(request.interleaves))
+            return has_room(found->second.waiting, waiting_bytes_of(request, {})) ? FullLine::None
+                                                                                  : FullLine::Key;
+    }
+    return is_shard_full_for(request, {}) ? FullLine::Shard : FullLine::None;
+}
+
+bool PausedKeys::is_shard_full_for(const detail::ActorRequest& request, const Slice& large) const {
+    return group_->router().is_line_full_for(shard_of_key(request.key, group_->options().count), request.key,
+                                             routed_tell_of(request, large).first);
 }
 
 void PausedKeys::pause(const BusyKey& notice) {
@@ -106,7 +115,6 @@ void PausedKeys::on_room(const std::string& key, unsigned failures, const result
     if (!answer && (answer.error() == Errc::timed_out || answer.error() == Errc::limit_reached))
         return ask_again(key, failures);
     const Instant time = now();
-    const std::size_t shard = shard_of_key(key, group_->options().count);
     // Under the lock, so that no later tell overtakes them.
     const std::scoped_lock lock{mutex_};
     const auto found = keys_.find(key);
@@ -115,30 +123,30 @@ void PausedKeys::on_room(const std::string& key, unsigned failures, const result
         Waiting& next = *line.front();
         if (next.caller->is_over()) continue;
         // More may wait for a key than for its shard, so the rest stays here.
-        if (group_->router().is_line_full_for(shard, key, routed_tell_of(next.request, next.large).first))
-            return ask_again(key, failures);
+        if (is_shard_full_for(next.request, next.large)) return ask_again(key, failures);
         send(next.request, next.large, std::chrono::ceil<std::chrono::milliseconds>(next.deadline - time),
-             std::move(next.caller));
+             std::move(next.caller), next.limit);
     }
     keys_.erase(found);
     count_ = keys_.size();
 }
 
 void PausedKeys::send(const detail::ActorRequest& request, const Slice& large,
-                      std::chrono::milliseconds timeout, Caller caller) const {
+                      std::chrono::milliseconds timeout, Caller caller, Router::LineLimit limit) const {
     const auto [tell, margins] = routed_tell_of(request, large);
     group_->router().tell_when_room(shard_of_key(request.key, group_->options().count), request.key, tell,
-                                    timeout, std::move(caller), margins);
+                                    timeout, std::move(caller), margins, limit);
 }
 
-void PausedKeys::tell(detail::ActorRequest request, Caller caller, Slice large) {
+void PausedKeys::tell(detail::ActorRequest request, Caller caller, Slice large, Router::LineLimit limit) {
     std::unique_lock lock{mutex_};
     const auto found = keys_.find(request.key);
     if (found == keys_.end() || !found->second.refuses(request.interleaves)) {
         lock.unlock();
-        return send(request, large, request.timeout, std::move(caller));
+        return send(request, large, request.timeout, std::move(caller), limit);
     }
-    if (!has_room(found->second.waiting, waiting_bytes_of(request, large))) {
+    if (limit == Router::LineLimit::Applies &&
+        !has_room(found->second.waiting, waiting_bytes_of(request, large))) {
         group_->node().count("sharding.messages.refused.key_busy");
         return caller->complete(
             error_of(request.key, Errc::limit_reached, "64 MiB of tells wait for busy keys"));
@@ -146,7 +154,7 @@ void PausedKeys::tell(detail::ActorRequest request, Caller caller, Slice large) 
     request.sender.reset(); // which owns this object
     const auto timeout = std::clamp<std::chrono::milliseconds>(request.timeout, {}, setting_duration_max);
     const auto waiting = std::make_shared<Waiting>(
-        Waiting{std::move(request), std::move(large), std::move(caller), now() + timeout});
+        Waiting{std::move(request), std::move(large), std::move(caller), now() + timeout, limit});
     waiting->timeout =
         group_->node().call_after(timeout, [weak = weak_from_this(), tell = std::weak_ptr{waiting}] {
             if (const auto self = weak.lock()) self->on_timeout(tell);

@@ -24,10 +24,12 @@ public:
         return count_.load(std::memory_order_acquire) != 0 && is_paused(key, interleaves);
     }
     /// Passes the tell to the group once its key is not paused. `large` is empty, or its payload with
-    /// margins.
-    void tell(detail::ActorRequest request, Caller caller, Slice large = {});
-    /// Whether tell() would fail now, because too many bytes wait.
-    bool is_full_for(const detail::ActorRequest& request) const;
+    /// margins. `limit` is that of this key's line and of its shard's.
+    void tell(detail::ActorRequest request, Caller caller, Slice large = {},
+              Router::LineLimit limit = Router::LineLimit::Applies);
+    /// The line in which tell() would find too many bytes now.
+    enum class FullLine : std::uint8_t { None, Key, Shard };
+    FullLine full_line_for(const detail::ActorRequest& request) const;
     /// Fails the waiting tells.
     void stop();
 
@@ -46,13 +48,14 @@ private:
 
     bool is_paused(std::string_view key, bool interleaves) const;
     bool has_room(const Line& line, std::size_t bytes) const noexcept;
+    bool is_shard_full_for(const detail::ActorRequest& request, const Slice& large) const;
     Instant now() const;
     void ask_for_room(const std::string& key, unsigned failures = 0);
     void ask_again(const std::string& key, unsigned failures);
     void on_room(const std::string& key, unsigned failures, const result<Answer>& answer);
     void on_timeout(const std::weak_ptr<Waiting>& tell);
     void send(const detail::ActorRequest& request, const Slice& large, std::chrono::milliseconds timeout,
-              Caller caller) const;
+              Caller caller, Router::LineLimit limit) const;
 
     const std::shared_ptr<ShardGroup::Impl> group_;
     std::atomic<std::size_t> count_{0};

@@ -53,8 +53,11 @@ public:
     enum class Urgency : bool { Ordinary, Urgent };
     void ask(std::size_t shard, std::string_view key, const Tell& question, std::chrono::milliseconds timeout,
              const Asker& asker, Urgency urgency = Urgency::Ordinary, Margins margins = Margins::No);
+    /// Waived: the tell waits even if the line is full. Its sender has asked is_line_full_for() earlier.
+    enum class LineLimit : bool { Applies, Waived };
     void tell_when_room(std::size_t shard, std::string_view key, const Tell& message,
-                        std::chrono::milliseconds timeout, Caller caller, Margins margins = Margins::No);
+                        std::chrono::milliseconds timeout, Caller caller, Margins margins = Margins::No,
+                        LineLimit line_limit = LineLimit::Applies);
     /// Whether tell_when_room() would fail now, because too many tells wait with those of that shard.
     bool is_line_full_for(std::size_t shard, std::string_view key, const Tell& message) const;
     bool is_too_large(std::string_view key, const Tell& message) const noexcept {
@@ -282,10 +285,10 @@ private:
     /// Drops those that have timed out or were cancelled. Returns the next deadline.
     Instant expire_tells(Instant now);
     void fail_tells();
-    // The shard's mutex is held for these four. enlist() takes `caller`, unless too many tells wait.
+    // The shard's mutex is held for these four.
     static bool waits_for_lane(const Path& path, const Outgoing& out, Duration timeout) noexcept;
     bool may_wait(const Traffic& traffic, std::size_t bytes) const noexcept;
-    bool enlist(Shard shard, Traffic& traffic, const Outgoing& out, Caller& caller);
+    void enlist(Shard shard, Traffic& traffic, const Outgoing& out, Caller caller);
     void delist_if_empty(Shard shard, const Traffic& traffic);
 
     // Large asks (router_asks.cpp).

@@ -22,7 +22,8 @@ bool has_time_for_lane(Duration timeout) noexcept { return timeout >= 2 * lane_w
 } // namespace
 
 void Router::tell_when_room(std::size_t shard, std::string_view key, const Tell& message,
-                            std::chrono::milliseconds timeout, Caller caller, Margins margins) {
+                            std::chrono::milliseconds timeout, Caller caller, Margins margins,
+                            LineLimit line_limit) {
     if (auto ok = validate(shard, key); !ok) return fail_tell(shard, key, caller, std::move(ok).error());
     if (is_large_payload(message.payload) && margins == Margins::No && !is_too_large(key, message))
         [[unlikely]] {
@@ -30,7 +31,7 @@ void Router::tell_when_room(std::size_t shard, std::string_view key, const Tell&
         const Slice large = copy_with_margins(key, message.payload);
         Tell copied = message;
         margins = use_large_payload(copied, large);
-        return tell_when_room(shard, key, copied, timeout, std::move(caller), margins);
+        return tell_when_room(shard, key, copied, timeout, std::move(caller), margins, line_limit);
     }
     const Asker none;
     Outgoing out{key, message, none, {}, Instant::max(), margins};
@@ -51,7 +52,8 @@ void Router::tell_when_room(std::size_t shard, std::string_view key, const Tell&
         // The tells ahead of this one must not wait for the lane either.
         if (!has_time_for_lane(limit) && path.owner && path.owner->is_congested)
             path.owner->is_stalled = true;
-        const bool waits = enlist(number, *path.traffic, out, caller);
+        const bool waits = line_limit == LineLimit::Waived || may_wait(*path.traffic, bytes_of(key, message));
+        if (waits) enlist(number, *path.traffic, out, std::move(caller));
         note_full(number, *path.traffic, !waits);
         if (waits) return std::nullopt;
         return Placed{TellResult::Full};
@@ -87,13 +89,13 @@ bool Router::may_wait(const Traffic& traffic, std::size_t bytes) const noexcept 
 }
 
 bool Router::is_line_full_for(std::size_t shard, std::string_view key, const Tell& message) const {
+    if (waiting_bytes_ == 0) return false;
     const std::scoped_lock lock{mutex_of(shard)};
     const Traffic* const traffic = paths_[shard].traffic.get();
     return traffic != nullptr && !traffic->tells.empty() && !may_wait(*traffic, bytes_of(key, message));
 }
 
-bool Router::enlist(Shard shard, Traffic& traffic, const Outgoing& out, Caller& caller) {
-    if (!may_wait(traffic, bytes_of(out.key, out.tell))) return false;
+void Router::enlist(Shard shard, Traffic& traffic, const Outgoing& out, Caller caller) {
     note_busy(shard, traffic); // first, because the loop forgets the deadlines while no shard is busy
     traffic.tells_by_key.add(party_named(out.key));
     traffic.tells.emplace(traffic.tells.end(), out, std::move(caller));
@@ -102,7 +104,6 @@ bool Router::enlist(Shard shard, Traffic& traffic, const Outgoing& out, Caller& 
     next_deadline_ = std::min(next_deadline_, out.deadline);
     lock.unlock();
     if (wakes) wake_();
-    return true;
 }
 
 void Router::delist_if_empty(Shard shard, const Traffic& traffic) {
