@@ -102,6 +102,42 @@ TEST_F(Stored, ASecondClusterFencesTheFirstOnlyWhileItLives) {
     EXPECT_THAT(logged("sharding.store.regained"), HasSubstr("name=probes"));
 }
 
+/// The parameter is the version that the key's second life reaches: below or at that of its first.
+class PrunedByASecondCluster : public Stored, public testing::WithParamInterface<std::size_t> {};
+INSTANTIATE_TEST_SUITE_P(, PrunedByASecondCluster, testing::Values(0, 1, 2));
+
+TEST_P(PrunedByASecondCluster, AKeyDoesNotStartFromTheStateThatWasHandedOverBefore) {
+    scripts.by_name["erase"] = [](Probe& self) -> awaitable<result<std::string>> {
+        co_await self.erase();
+        co_return "";
+    };
+    form(2);
+    const std::string key = key_on(2);
+    const std::string untouched = key_on(2, 1);
+    for (const std::string& one : {key, untouched})
+        ASSERT_TRUE(run(one, "save") && run(one, "save") && add(one, "unsaved"));
+    ASSERT_TRUE(leave(2));
+
+    world.add_host();
+    isolate(3);
+    RemoteAdapterConfig config = world.config(3);
+    config.daemon.cluster.seed_nodes = {world.address_of(3)};
+    types.emplace(
+        3, Actors<Probe>::start(world.start(3, config).daemon(), options, std::ref(scripts), 3U).value());
+    ASSERT_TRUE(await(send(key, with<Do>("erase"), 3)));
+    ASSERT_TRUE(world.run_until([&] { return !row(key); }, 30s));
+    std::string saved;
+    for (std::size_t version = 0; version < GetParam(); ++version) {
+        ASSERT_TRUE(await(send(key, with<Add>("2"), 3)));
+        saved = await(send(key, with<Do>("save"), 3)).value();
+    }
+    crash(3);
+    run_for(45s);
+
+    EXPECT_EQ(run(key, "save").value(), saved + 's');
+    EXPECT_EQ(state_of(untouched), "ssunsaved");
+}
+
 TEST_F(Stored, NoTurnResumesOrInterleavesOnAStateThatASecondClusterHasClaimed) {
     options.turn_timeout = 60s;
     define_nap(20s);

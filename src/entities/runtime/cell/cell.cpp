@@ -572,6 +572,7 @@ void Cell::discard_entity() {
     if (life_.ending == LifeCycle::Ending::Reload && state_.is_refused() && claim() != Claim::Lost) {
         next.is_lost = false;
         next.version = saving().version();
+        next.known_row = saving().known_row();
         pass_state_to(next, state_.encode(context()));
     }
     remove_entity(std::move(next));
@@ -641,6 +642,7 @@ void Cell::on_deactivated(const TurnOutcome& outcome) {
     }
     if (!next) next.emplace().is_lost = true;
     next->version = saving().version();
+    next->known_row = saving().known_row();
     if (timers_ && moves) next->timers = timers_->records();
     next->starts_at_once = next->is_unsaved || !next->timers.empty();
     next->is_passivated = !moves;

@@ -25,6 +25,12 @@ bool differs_from_row(const Inheritance& inheritance, const StoredState& row) {
     return inheritance.is_stored ? row.state != inheritance.state : row.state.has_value();
 }
 
+/// A row gets another state only with a higher version. Otherwise the row that a plain Actor knew is gone:
+/// another cluster or side has erased and pruned the key, or the database has lost commits.
+bool has_lost_row(const KnownRow& known, const KnownRow& row) noexcept {
+    return known.digest != 0 && row.version <= known.version && row.digest != known.digest;
+}
+
 /// Runs after an entity has failed to start, and postpones the key's due reminders and sends. Otherwise the
 /// store would offer those messages again without a growing pause.
 class PostponeCommand final : public KeyCommand {
@@ -59,13 +65,18 @@ boost::asio::awaitable<std::optional<StartingState>> RowSaving::load(Activation 
     auto loading = row_.load(inheritance.version);
     StoredEntityRow loaded = co_await std::move(loading);
     StoredState& stored = loaded.stored;
+    const bool is_durable = entity_.context().type.is_durable;
+    KnownRow current{stored.version};
+    if (!is_durable || inheritance.known_row.digest != 0) current.digest = digest_of_row(stored.state);
+    if (!is_durable) known_row_ = current;
 
     const StartReason without_state = reason_without_state(inheritance);
     StartingState start = starting_state_of(inheritance, without_state);
     // A write that the previous entity did not make is newer than what it has handed over.
     // A lower version means that the database has lost commits, and their sends with them.
     const bool has_lost_commits = stored.version < inheritance.version && !may_be_ahead_of_store(inheritance);
-    if (!inheritance.has_state || stored.version > inheritance.version || has_lost_commits) {
+    if (!inheritance.has_state || stored.version > inheritance.version || has_lost_commits ||
+        has_lost_row(inheritance.known_row, current)) {
         start.reason = stored.state ? StartReason::Loaded : without_state;
         start.source = stored.state ? StartingState::Source::Store : StartingState::Source::Constructor;
     } else if (!may_be_ahead_of_store(inheritance) && differs_from_row(inheritance, stored)) {

@@ -26,6 +26,7 @@ public:
     void verify_claim() final;
 
     std::uint64_t version() const noexcept final { return row_.version(); }
+    KnownRow known_row() const noexcept final { return known_row_; }
     void release_if_unused() const final { row_.release_if_unused(); }
 
 protected:
@@ -44,6 +45,10 @@ protected:
     Row& row() noexcept { return row_; }
     const Row& row() const noexcept { return row_; }
     RowWrites row_writes() const noexcept final { return row_writes_of(entity_.context().type); }
+    /// The store has acknowledged this write of a plain Actor.
+    void note_written(KnownRow written) noexcept {
+        if (written.version > known_row_.version) known_row_ = written;
+    }
     /// At the load.
     bool had_archived_replies() const noexcept { return had_archived_replies_; }
     StoredMessages& stored_messages();
@@ -75,6 +80,7 @@ private:
     SavingServices& services_;
     StartQueue::Seat seat_;
     Row row_;
+    KnownRow known_row_;
     std::unique_ptr<StoredMessages> stored_;           ///< null while there is nothing to remember
     std::unique_ptr<VerifyQueue::Ticket> ticket_;      ///< while a verification waits or runs
     Verification verification_ = Verification::Passed; ///< the last one that has ended

@@ -112,6 +112,7 @@ public:
     virtual bool has_committed_state() const noexcept { return false; }
     /// Of the last write that was attempted.
     virtual std::uint64_t version() const noexcept = 0;
+    virtual KnownRow known_row() const noexcept { return {}; }
     /// The entity is passivated, and nothing waits for its key.
     virtual void release_if_unused() const = 0;
 };

@@ -104,6 +104,13 @@ struct TimerRecord {
     }
 };
 
+/// The last version that a plain Actor has loaded or saved. Two lives of a key can reach one version, so the
+/// digest tells them apart.
+struct KnownRow {
+    std::uint64_t version = 0;
+    std::uint64_t digest = 0; ///< of its state; 0 if the row is not known
+};
+
 /// What an entity leaves to the next one of its key.
 struct Inheritance {
     bool has_state = false;
@@ -119,6 +126,7 @@ struct Inheritance {
     std::string shape{};         ///< its text, for a type without a store
     bool is_durable = false;     ///< a DurableActor has left it; 0.14.0 does not say so
     bool is_stored = false;      ///< that entity's row had a state
+    KnownRow known_row{};
 
     template <class Archive>
     void serialize(Archive& archive, unsigned format) {
@@ -127,6 +135,7 @@ struct Inheritance {
         if (format >= 1) serialize_fields(archive, is_stateless);
         if (format >= 2) serialize_fields(archive, shape_tag, shape);
         if (format >= 3) serialize_fields(archive, is_durable, is_stored);
+        if (format >= 4) serialize_fields(archive, known_row.version, known_row.digest);
     }
 };
 
@@ -386,7 +395,7 @@ result<Record> decode_record(std::string_view bytes);
 
 BOOST_CLASS_VERSION(muster::sharding::EntityLetter, 1)
 BOOST_CLASS_VERSION(muster::sharding::TimerRecord, 1)
-BOOST_CLASS_VERSION(muster::sharding::Inheritance, 3)
+BOOST_CLASS_VERSION(muster::sharding::Inheritance, 4)
 BOOST_CLASS_VERSION(muster::sharding::ReminderRecord, 4)
 BOOST_CLASS_VERSION(muster::sharding::BeatRecord, 2)
 BOOST_CLASS_VERSION(muster::sharding::ShapeRecord, 1)
