@@ -5,6 +5,7 @@
 #include "base/ensure.hpp"
 #include "base/invariants.hpp"
 #include <algorithm>
+#include <new>
 
 namespace muster::sharding {
 namespace {
@@ -14,11 +15,16 @@ constexpr BackOff begin_back_off{std::chrono::milliseconds{100}, std::chrono::mi
 constexpr std::size_t copy_step_bytes = std::size_t{16} << 20;
 constexpr std::chrono::milliseconds copy_step_pause{1};
 
-/// True when the copy is complete.
-bool copy_some(const std::string& state, std::string& copy) {
-    copy.reserve(state.size());
+enum class CopyOutcome : std::uint8_t { Complete, Partial, NoMemory };
+
+CopyOutcome copy_some(const std::string& state, std::string& copy) {
+    try {
+        copy.reserve(state.size());
+    } catch (const std::bad_alloc&) {
+        return CopyOutcome::NoMemory;
+    }
     copy.append(state, copy.size(), copy_step_bytes);
-    return copy.size() == state.size();
+    return copy.size() == state.size() ? CopyOutcome::Complete : CopyOutcome::Partial;
 }
 
 } // namespace
@@ -210,8 +216,11 @@ void Holdings::tend(Instant now) {
         if (at == shards_.end() || overdue_.contains(shard)) continue;
         Held& held = at->second;
         if (held.phase != Phase::Parked || !held.token) continue;
-        if (!copy_some(held.state, held.copy)) {
-            held.begin_at = now + copy_step_pause;
+        if (const CopyOutcome copied = copy_some(held.state, held.copy); copied != CopyOutcome::Complete) {
+            if (copied == CopyOutcome::NoMemory)
+                on_begin_failed(shard, held, "there is no memory for a copy of its state", now);
+            else
+                held.begin_at = now + copy_step_pause;
             begins_.emplace(held.begin_at, shard);
             continue;
         }
