@@ -4,6 +4,8 @@
 #include "base/what_of.hpp"
 #include "inprocess/endpoint.hpp"
 #include "link/room_waiters.hpp"
+#include "node_interface.hpp"
+#include "route_queues.hpp"
 #include <exception>
 #include <muster/net/runtime.hpp>
 #include <muster/wire/frame.hpp>
@@ -14,8 +16,12 @@
 
 namespace muster {
 
-struct InProcessRegistry::Node : transport::InProcessEndpoint {
+struct InProcessRegistry::Node final : transport::InProcessEndpoint, transport::InProcessIntake {
     using InProcessEndpoint::InProcessEndpoint;
+
+    void close_intake() override { begin_refusing_peers(); }
+    bool has_delivered_last_tells() override { return has_delivered_tells_of_peers(); }
+    void refuse_own_tells() override { begin_refusing_itself(); }
 };
 
 std::size_t InProcessRegistry::size() const {
@@ -93,13 +99,19 @@ struct InProcessClusterTransport::Inbox {
     std::unique_ptr<TransportHandler> handler; ///< null without start_with_inbox()
 };
 
-class InProcessClusterTransport::Route final : public TellRoute::Target {
+class InProcessClusterTransport::Route final : public transport::InProcessRoute {
 public:
     Route(std::shared_ptr<InProcessRegistry> registry, std::weak_ptr<InProcessRegistry::Node> from,
           Address to)
         : registry_(std::move(registry)), from_(std::move(from)), to_(std::move(to)) {}
 
     TellResult tell(const Tell& tell) override { return send(tell, {}); }
+
+    bool is_peer_leaving() const noexcept override {
+        const auto from = from_.lock();
+        const auto target = registry_->find(to_);
+        return from && target && target->refuses(*from);
+    }
 
     /// `done` is empty for a plain tell.
     TellResult send(const Tell& tell, UniqueFunction<void(TellResult)> done) {
@@ -160,6 +172,7 @@ void InProcessClusterTransport::start(TransportHandler& handler, std::shared_ptr
     const std::scoped_lock lock{inbox_->start_mutex};
     if (inbox_->handler)
         runtime_.log().error("transport.inbox.replaced", {}, {{"advice", daemon_starts_transport}});
+    if (auto* const hooks = dynamic_cast<transport::NodeHooks*>(&handler)) hooks->attach_in_process(*node_);
     node_->start(handler, std::move(sink));
 }
 

@@ -13,6 +13,7 @@
 #include "wire/service_frames.hpp"
 #include "wire/session_frames.hpp"
 #include <atomic>
+#include <functional>
 
 namespace muster::wire {
 struct ExcessBudget;
@@ -22,6 +23,9 @@ class ShapeDirectory;
 namespace muster::transport {
 
 class FlushReport;
+
+/// Learns of a sender that runs 0.14.0. Called on the thread of that sender's loop, perhaps more than once.
+using OlderSenderListener = std::function<void(const UniqueAddress& sender)>;
 
 /// The receiver of one wire::ServiceFrame. `fields` are the bytes after the frame's number, and are valid
 /// during the call.
@@ -57,8 +61,8 @@ public:
     /// For the first round of a leave: pauses these recipients at all peers, in place of the last call's.
     virtual void pause_senders(const wire::PauseRules& rules) = 0;
     /// For the second round: has all peers refuse further tells of the application to this node. Call it
-    /// once.
-    virtual void close_intake() = 0;
+    /// once. Peers that cannot refuse are paused, and passed to `on_older_sender`.
+    virtual void close_intake(const OlderSenderListener& on_older_sender) = 0;
     /// After close_intake(): adds the sessions whose tells are undelivered or on their way. `count` is
     /// complete from when_settled() on.
     virtual void count_last_senders(const std::shared_ptr<std::atomic<std::size_t>>& count) = 0;
@@ -101,6 +105,20 @@ protected:
     ~TransportControl() = default;
 };
 
+/// What a leave needs of an InProcessClusterTransport, whose receiver refuses tells itself.
+class InProcessIntake {
+public:
+    /// For the second round: the application's tells from other nodes answer NoRoute from now on.
+    virtual void close_intake() = 0;
+    /// After close_intake(): whether the sink has had all such tells that were accepted.
+    virtual bool has_delivered_last_tells() = 0;
+    /// From now on those of the node itself answer NoRoute too.
+    virtual void refuse_own_tells() = 0;
+
+protected:
+    ~InProcessIntake() = default;
+};
+
 /// The calls that a TcpClusterTransport makes to its node beyond the public TransportHandler. A handler that
 /// does not implement NodeHooks gets the defaults.
 class NodeHooks {
@@ -141,6 +159,10 @@ public:
     virtual void on_io_loop_stalled() {}
     /// All loops have replied to the probe that was sent at `sent`.
     virtual void on_io_loops_replied(Instant /*sent*/) {}
+
+    /// The only call of an InProcessClusterTransport, when it starts. `intake` lives as long as the
+    /// transport.
+    virtual void attach_in_process(InProcessIntake& /*intake*/) {}
 
 protected:
     ~NodeHooks() = default;

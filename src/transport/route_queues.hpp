@@ -16,7 +16,13 @@ bool has_lane_queues(const TellRoute& route) noexcept;
 bool has_waiting_watch_messages(const TellRoute& route) noexcept;
 /// Whether the peer has paused the recipient of `tell`.
 bool is_recipient_paused(const TellRoute& route, const Tell& tell);
-/// Whether the route refuses the application's tells because its node leaves.
+
+/// A route of the in-process transport, which has no queues.
+class InProcessRoute : public TellRoute::Target {
+public:
+    virtual bool is_peer_leaving() const noexcept = 0;
+};
+/// Whether the route refuses the application's tells because its node leaves. Also for an InProcessRoute.
 bool is_peer_leaving(const TellRoute& route) noexcept;
 
 } // namespace muster::transport

@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 #include <muster/atomr_cluster.hpp>
 #include <muster/node/remote_adapter.hpp>
+#include <muster/sharding/topics.hpp>
 #include <muster/sim/runtime.hpp>
 #include <optional>
 #include <string>
@@ -213,6 +214,57 @@ TEST_F(InProcessNodes, ABacklogOfTellsCausesNoAlarmAndPrecedesTheSendersLeave) {
     network.run_for(30s);
     EXPECT_EQ(calls_at_removal, tells);
     EXPECT_EQ(nodes[1].snapshot().up_members().size(), 2U);
+}
+
+TEST_F(InProcessNodes, ALeaverHandlesEveryAcceptedTellOfStreamsThatGoOn) {
+    int finished = 0;
+    const auto work = [&](const Delivery&) -> boost::asio::awaitable<void> {
+        const result<void> slept = co_await runtimes[1]->sleep_for(2ms);
+        finished += slept ? 1 : 0;
+    };
+    nodes[1].receive("/jobs", work).value().detach();
+    std::optional<std::string> outcome;
+    int accepted = 0;
+    for (int step = 0; step < 10'000 && !outcome; ++step, network.run_for(1ms)) {
+        if (step == 3000)
+            nodes[1].async_leave(
+                [&](const result<void>& left) { outcome = left ? "" : left.error().advice; });
+        const std::size_t from = step % 8 == 0 ? 1 : 0;
+        accepted += nodes[from].tell(actor("/jobs"), {}) == TellResult::Queued ? 1 : 0;
+    }
+    network.run_for(60s);
+    EXPECT_EQ(outcome, "");
+    EXPECT_EQ(finished, accepted);
+}
+
+TEST_F(InProcessNodes, ALeaverInItsSecondRoundTakesRepliesAndIsSkippedByPublications) {
+    std::vector<Topics> topics;
+    for (ClusterDaemonHandle& node : nodes) topics.push_back(Topics::start(node).value());
+    for (const std::size_t at : {1U, 2U}) topics[at].subscribe("news", recorder()).value().detach();
+    nodes[0].receive("/echo", [](const Delivery& ask) { ask.reply({}); }).value().detach();
+    const auto work = [this](const Delivery&) -> boost::asio::awaitable<void> {
+        static_cast<void>(co_await runtimes[1]->sleep_for(10s));
+    };
+    nodes[1].receive("/jobs", work).value().detach();
+    network.run_for(5s);
+    ASSERT_EQ(nodes[0].tell(actor("/jobs"), {}), TellResult::Queued);
+    nodes[1].leave();
+    network.run_for(9s);
+    ASSERT_EQ(nodes[0].tell(actor("/jobs"), {}), TellResult::Queued);
+    network.run_for(2s);
+
+    EXPECT_EQ(nodes[0].tell(actor("/jobs"), {}), TellResult::NoRoute);
+    nodes[0].async_tell(actor("/jobs"), {}, [this](const result<void>& told) {
+        if (!told) errors.push_back(told.error().code);
+    });
+    topics[0].async_publish("news", text("7"),
+                            [this](const result<void>& sent) { succeeded += sent ? 1 : 0; });
+    nodes[1].async_ask(ActorAddress::of(nodes[0].address(), "/echo").value(), {}, 1s,
+                       [this](const result<Answer>& reply) { succeeded += reply ? 1 : 0; });
+    network.run_for(100ms);
+    EXPECT_EQ(errors, std::vector{Errc::not_found});
+    EXPECT_EQ(succeeded, 2);
+    EXPECT_EQ(handled, std::vector{7});
 }
 
 TEST_F(InProcessNodes, APostedTaskStaysBehindABacklogOfTells) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The two rounds of a leave: every accepted tell is handled, or the leave fails.
 #include "lane_holds.hpp"
+#include "net/worker_loops.hpp"
 #include "node/common/exit_deadline.hpp"
 #include "node/node_internals.hpp"
 #include <boost/asio/io_context.hpp>
@@ -148,6 +149,81 @@ TEST_P(LeaveRounds, LoseNoTellOfASenderOfThePreviousRelease) {
     end_leave();
     expect_no_loss();
     EXPECT_LT(took, 1s);
+}
+
+TEST_P(LeaveRounds, LoseNoPublicationOfAPublisherOfThePreviousRelease) {
+    OlderPeer older{*world, options.config, wire::feature_release_0_15};
+    Topics subscriber = Topics::start(node(0)).value();
+    Topics publisher = Topics::start(older.node).value();
+    subscriber.subscribe("news", work(100us)).value().detach();
+    world->run_for(5s);
+    every(2ms, [&] { accepted += static_cast<int>(publisher.publish("news", {}).value().queued); });
+    world->run_for(100ms);
+    leave();
+    expect_no_loss();
+    EXPECT_LT(took, 1s);
+}
+
+TEST_P(LeaveRounds, WaitForTheTellsThatABusyWorkerHasGathered) {
+    serve(1ms);
+    add_backlog(1, 1);
+    world->run_for(10s); // the sender counts as idle
+    auto& worker = dynamic_cast<sim::Runtime&>(*node(1).workers()[0]);
+    worker.pause();
+    {
+        const net::OnWorker in_long_job{net::CurrentWorker{0, &worker}};
+        for (int i = 0; i < 5; ++i) tell(node(1));
+    }
+    world->after(20s, [&worker] { worker.resume(); });
+    leave();
+    expect_no_loss();
+    EXPECT_EQ(accepted, 6);
+    EXPECT_NEAR(took / 1.0s, 20, 0.2);
+}
+
+TEST_P(LeaveRounds, OutlastTheSessionTimeoutForATellerButNotForASilentOne) {
+    serve(1ms);
+    add_backlog(1, 1);
+    const std::unique_ptr<Teller> teller = node(1).route(jobs.node()).teller();
+    ASSERT_EQ(teller->tell({.target_path = "/jobs"}), TellResult::Queued);
+    const Duration alive = options.config.transport.session_timeout + 5s;
+    begin_leave();
+    world->run_for(alive);
+    EXPECT_EQ(node(0).snapshot().self_status(), MemberStatus::Exiting);
+    world->pause(1, 5s);
+    end_leave();
+    EXPECT_EQ(outcome, "left");
+    EXPECT_LT(took, alive + 10s);
+}
+
+TEST_P(LeaveRounds, WaitForATellerUntilItFlushesOrIsRefused) {
+    serve(1ms);
+    const Tell job{.target_path = "/jobs"};
+    std::vector<std::unique_ptr<Teller>> tellers;
+    for (const std::size_t from : {1U, 2U}) {
+        add_backlog(from, 1);
+        tellers.push_back(node(from).route(jobs.node()).teller());
+        ASSERT_EQ(tellers.back()->tell(job), TellResult::Queued);
+        ++accepted;
+    }
+    world->after(5s, [&] { tellers[0]->flush(); });
+    world->after(10s, [&] { EXPECT_EQ(tellers[1]->tell(job), TellResult::NoRoute); });
+    leave();
+    expect_no_loss();
+    EXPECT_NEAR(took / 1.0s, 10, 0.2);
+}
+
+TEST_P(LeaveRounds, HaveTheSenderReportGatheredTellsThatTheyDoNotKnowOf) {
+    serve(1ms);
+    std::uint64_t reported = 0;
+    node(2).on_session_ended([&reported](const SessionEnd& end) { reported += end.unconfirmed; }).detach();
+    const std::unique_ptr<Teller> teller = node(2).route(jobs.node()).teller();
+    ASSERT_EQ(teller->tell({.target_path = jobs.path()}), TellResult::Queued); // without a session
+    leave();
+    teller->flush();
+    world->run_for(1s);
+    EXPECT_EQ(handled, 0);
+    EXPECT_EQ(reported, 1U);
 }
 
 TEST_P(LeaveRounds, RefuseTheFirstTellOfANodeUntilTheLeaverHasASuccessor) {

@@ -227,6 +227,20 @@ TEST_F(AsksAtAFullQueue, WaitNoLongerThanTheirTimeout) {
     EXPECT_THAT(errors.back().advice, HasSubstr("the ask may have run"));
 }
 
+TEST_F(AsksAtAFullQueue, ThatAreSentAfterTheirTimeoutDoNotRunAndKeepNoRoom) {
+    start();
+    world->pause(1, 2s);
+    for (int i = 0; i < 32; ++i) ask_later(at(1, "/store"), mebibyte, 500ms);
+    world->run_for(4s);
+    ASSERT_EQ(errors.size(), 32U);
+    for (const Error& why : errors) EXPECT_THAT(why.advice, HasSubstr("the ask may have run"));
+    EXPECT_THAT(arrived, testing::IsEmpty());
+
+    errors.clear();
+    for (int i = 0; i < 32; ++i) ask_later(at(1, "/store"), mebibyte);
+    expect_all_answered_in_order(32);
+}
+
 TEST_F(AsksAtAFullQueue, LeaveRoomForAwaitedTells) {
     options.config.transport.association_bytes_max = mebibyte;
     options.config.transport.waiting_bytes_max = 4 * mebibyte;

@@ -40,7 +40,7 @@ private:
 /// One node of a registry. Messages and tells reach the other node's handler and sink through its
 /// Runtime::post, in order per sending thread, at most once. Heartbeats and the resolver's votes overtake a
 /// backlog of tells. There is no connection, so no LinkEvent; a message to an address where nobody is
-/// registered is a refused connection.
+/// registered is a refused connection. Tells to a node in the second round of its leave answer NoRoute.
 ///
 /// tell() never answers Full, and a mailbox drops such tells beyond MailboxOptions::reserve_bytes_max.
 /// tell_when_room() waits there instead, while tells to other recipients go on. It answers Full if the

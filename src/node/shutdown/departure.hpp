@@ -36,6 +36,7 @@ public:
               ClusterCore& core, const Messaging& messaging, Listener listener);
 
     void attach(transport::TransportControl& control) noexcept { transport_control_ = &control; }
+    void attach(transport::InProcessIntake& intake) noexcept { in_process_ = &intake; }
     void add_task(ShutdownPhase phase, std::string name, ShutdownTask task) {
         shutdown_->add_task(phase, std::move(name), std::move(task));
     }
@@ -71,6 +72,9 @@ public:
     UniqueFunction<void()> add_router() override;
     bool needs_routing(const std::string& group, bool through_rounds) override;
     Instant last_shards_end(Instant began) const override { return budget_->last_work_end(began); }
+    void on_older_sender(transport::OlderSenderListener listener) override {
+        on_older_sender_ = std::move(listener);
+    }
 
 private:
     using End = LeaveWaiter::End;
@@ -130,8 +134,10 @@ private:
     Delivery::Port& port_;
     const Listener listener_;
     transport::TransportControl* transport_control_ = nullptr; ///< null if the transport has none
+    transport::InProcessIntake* in_process_ = nullptr;         ///< likewise
     const std::shared_ptr<GracefulLeave> membership_;
     const std::shared_ptr<ShutdownRunner> shutdown_;
+    transport::OlderSenderListener on_older_sender_; ///< may be empty
     LeaveWaiter waiter_;
     net::Notifier phase_changed_;
     net::TaskGroup service_waits_;

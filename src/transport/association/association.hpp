@@ -110,6 +110,7 @@ private:
     void carry_out(DiallingActions&& actions) override;
     void drop_tells(Counted cause);
     void report_dropped(std::span<const Slice> frames, DroppedAsks::Reason reason) override;
+    void report_late(std::size_t tells) override;
     void drop_stale_tells();
     void report_stall(Instant now);
     void report_full_lanes();

@@ -5,6 +5,7 @@
 #include "base/incarnation_path.hpp"
 #include "base/what_of.hpp"
 #include "wire/ask_path.hpp"
+#include "wire/service_path.hpp"
 #include <chrono>
 #include <exception>
 #include <muster/wire/frame.hpp>
@@ -95,6 +96,16 @@ void InProcessEndpoint::renew_incarnation(Uid uid) {
 void InProcessEndpoint::quarantine(const UniqueAddress& other, bool harmless) {
     const std::scoped_lock lock{mutex_};
     quarantined_.add(other, runtime_->monotonic_now() + in_process_quarantine, harmless);
+}
+
+void InProcessEndpoint::begin_refusing_peers() noexcept {
+    refuses_peers_ = true;
+    open_intake_.reset();
+}
+
+bool InProcessEndpoint::has_delivered_tells_of_peers() {
+    update_lines(); // a sender's loop may be stuck
+    return intake_.expired();
 }
 
 UniqueAddress InProcessEndpoint::address() const {
@@ -190,10 +201,18 @@ muster::detail::AskTime InProcessEndpoint::to_local(const muster::detail::AskTim
 }
 
 TellResult InProcessEndpoint::accept_tell(InProcessEndpoint& from, const Tell& tell, Done done) {
+    const bool is_refusable = !tell.reply && is_refused_by_leaver(wire::handler_path_of(tell.target_path));
+    // First, so that a leave waits for each tell that it has not refused.
+    std::shared_ptr<void> intake = is_refusable && &from != this ? intake_.lock() : nullptr;
+    if (is_refusable && refuses(from)) [[unlikely]] {
+        from.finish_tell(TellResult::NoRoute, std::move(done));
+        return TellResult::NoRoute;
+    }
+
     const bool is_awaited = static_cast<bool>(done);
     // `kept` gets memory of its own when the closure is moved.
     auto deliver = [this, kept = KeptTell{tell}, sender = from.address(), time = to_local(tell.time, from),
-                    is_awaited, declared = from.shapes()] {
+                    is_awaited, declared = from.shapes(), intake = std::move(intake)] {
         heartbeats_->run_waiting();
         if (declared && declared->log_bytes() != 0) copy_shapes(sender, *declared);
         if (is_awaited)

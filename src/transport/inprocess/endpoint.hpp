@@ -10,6 +10,7 @@
 #include "overrun_lines.hpp"
 #include "transport/link/quarantine_list.hpp"
 #include "wire/shape_directory.hpp"
+#include <atomic>
 #include <memory>
 #include <muster/net/runtime.hpp>
 #include <muster/transport/transport.hpp>
@@ -38,7 +39,15 @@ public:
     void detach();
     void renew_incarnation(Uid uid);
     void quarantine(const UniqueAddress& other, bool harmless);
+    // As the functions of InProcessIntake.
+    void begin_refusing_peers() noexcept;
+    bool has_delivered_tells_of_peers();
+    void begin_refusing_itself() noexcept { refuses_itself_ = true; }
 
+    /// Whether its node leaves, and refuses the application's tells from `sender`.
+    bool refuses(const InProcessEndpoint& sender) const noexcept {
+        return &sender == this ? refuses_itself_ : refuses_peers_;
+    }
     UniqueAddress address() const;
     bool has_quarantined(const UniqueAddress& other);
     void count(const char* metric);
@@ -78,6 +87,11 @@ private:
     void poll_lines(const std::shared_ptr<InProcessEndpoint>& sender);
 
     const std::shared_ptr<HeartbeatBypass> heartbeats_;
+    /// Owned until begin_refusing_peers(), and by each undelivered tell that would be refused after that.
+    std::shared_ptr<void> open_intake_ = std::make_shared<char>();
+    const std::weak_ptr<void> intake_ = open_intake_;
+    std::atomic<bool> refuses_peers_{false};
+    std::atomic<bool> refuses_itself_{false};
     mutable std::mutex mutex_;
     net::Runtime* runtime_; ///< null after detach()
     UniqueAddress self_;

@@ -64,6 +64,7 @@ void SessionInput::begin(const TellOrigin& origin, const wire::Segment& segment)
     auto* const session = attached();
     if (session && !session->receiver().undelivered(segment.lane).admits(segment))
         return session_.lock()->fail({wire::GoodbyeReason::Protocol, "a segment exceeds its lane's credit"});
+    if (session) session->note_segment();
     if (expected_ == 0) push({});
 }
 

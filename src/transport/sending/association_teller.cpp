@@ -21,6 +21,7 @@ AssociationTeller::~AssociationTeller() {
     } catch (const std::bad_alloc&) { // NOLINT(bugprone-empty-catch)
         // Without memory tells are lost in other places as well.
     }
+    if (has_batch_) --lane_.gathering_tellers_;
 }
 
 /// What a recipient is told behind a large tell waits for it.
@@ -51,6 +52,7 @@ std::optional<TellResult> AssociationTeller::tell_addressed(const Tell& tell) {
         hand_over();
         if (const Outbox::Put room = lane_.outbox_.probe(bytes); room != Outbox::Put::Queued)
             return tell_without_room(room, tell);
+        if (!begin_batch()) return tell_alone(tell);
     }
     if (addressed_.add(tell)) return TellResult::Queued;
     hand_over_addressed();
@@ -74,6 +76,7 @@ TellResult AssociationTeller::tell(const Tell& tell) {
         if (lane_.outbox_.has_backlog()) return tell_alone(tell);
         if (const Outbox::Put room = make_room(tell.payload.size()); room != Outbox::Put::Queued)
             return tell_without_room(room, tell);
+        if (!begin_batch()) return tell_alone(tell);
     }
     if (tell.payload.size() <= Gathering::payload_bytes_max && !tell.time && gathering_.add(tell)) [[likely]]
         return TellResult::Queued;
@@ -98,7 +101,7 @@ TellResult AssociationTeller::tell_in_place(const Tell& tell, std::size_t payloa
     if (gathers && !gathering_.has_room(payload_bytes)) [[unlikely]] {
         const Outbox::Put room = make_room(payload_bytes);
         if (room != Outbox::Put::Queued && !lane_.outbox_.is_fair()) return lane_.answer(room);
-        gathers = room == Outbox::Put::Queued && !lane_.outbox_.has_backlog();
+        gathers = room == Outbox::Put::Queued && !lane_.outbox_.has_backlog() && begin_batch();
     }
     if (gathers && gathering_.add(tell, payload_bytes, write)) [[likely]]
         return TellResult::Queued;
@@ -122,19 +125,34 @@ Outbox::Put AssociationTeller::make_room(std::size_t payload_bytes) {
     return room;
 }
 
+/// Either the second look sees that the peer leaves, or the session sees this batch.
+bool AssociationTeller::begin_batch() noexcept {
+    if (queues_->is_peer_leaving()) return false;
+    ++lane_.gathering_tellers_;
+    has_batch_ = true;
+    return !queues_->is_peer_leaving();
+}
+
+void AssociationTeller::report_lost(std::size_t tells) {
+    lane_.lifeline_.use([&](net::Runtime& runtime, Counters& c) {
+        c.tells_shutdown.add(tells);
+        runtime.post([owner = lane_.owner_.shared_from_this(), tells] { owner->report_late(tells); });
+    });
+}
+
 void AssociationTeller::hand_over_addressed() {
     const auto [wakes, lost] = addressed_.hand_over();
     if (wakes) lane_.wake_runner();
-    if (lost != 0)
-        lane_.lifeline_.use([&, count = lost](net::Runtime&, Counters& c) { c.tells_shutdown.add(count); });
+    if (lost != 0) report_lost(lost);
 }
 
 void AssociationTeller::hand_over() {
     hand_over_addressed();
     const auto [tells, put] = gathering_.hand_over();
     if (put == Outbox::Put::Wake) lane_.wake_runner();
-    if (put == Outbox::Put::Closed)
-        lane_.lifeline_.use([&](net::Runtime&, Counters& c) { c.tells_shutdown.add(tells); });
+    if (put == Outbox::Put::Closed) report_lost(tells);
+    if (!std::exchange(has_batch_, false)) return;
+    if (--lane_.gathering_tellers_ == 0 && queues_->is_peer_leaving()) lane_.wake_runner(); // for TellsSent
 }
 
 } // namespace muster::transport

@@ -19,6 +19,9 @@ class TellQueues;
 /// remembers their numbers, and encodes the frames outside the Outbox's lock. ActorAddresses may be millions,
 /// and only the Outbox knows their numbers: AddressedTells keeps the tells, which are encoded under that
 /// lock.
+///
+/// The lane counts the Tellers that have a batch, so that a peer's leave waits for it (leave.md). No batch
+/// begins once the peer leaves.
 class AssociationTeller final : public Teller {
 public:
     explicit AssociationTeller(std::shared_ptr<TellQueues> queues);
@@ -33,8 +36,11 @@ private:
     TellResult tell_alone(const Tell& tell);
     TellResult tell_without_room(Outbox::Put refusal, const Tell& tell);
     Outbox::Put make_room(std::size_t payload_bytes);
+    /// Call it with nothing gathered. False if the peer leaves.
+    bool begin_batch() noexcept;
     void hand_over();
     void hand_over_addressed();
+    void report_lost(std::size_t tells);
 
     const std::shared_ptr<TellQueues> queues_;
     const ForkStamp fork_stamp_{};
@@ -42,6 +48,7 @@ private:
     // At most one of these has tells.
     AddressedTells addressed_;
     Gathering gathering_;
+    bool has_batch_ = false;             ///< the lane counts it, until hand_over()
     const char* plain_target_ = nullptr; ///< the last one that was not the view of an address
 };
 

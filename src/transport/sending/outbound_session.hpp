@@ -61,6 +61,8 @@ public:
     /// Queued tells were given up while there was no session. `tells` includes muster's own, and the others
     /// are reported.
     void note_dropped_without_session(const Address& peer, SessionEnd::Reason reason, std::uint64_t tells);
+    /// Only the report, for tells of the application.
+    void report_unsent(const Address& peer, SessionEnd::Reason reason, std::uint64_t tells);
 
     /// As TransportControl::refuse_tells_to().
     void refuse_tells_to(const UniqueAddress& leaver);
@@ -69,10 +71,10 @@ public:
 
     /// Whether tells to this address belong to a session.
     bool exists() const noexcept { return !peer_.is_unknown(); }
-    /// Whether tells were sent and are not confirmed, or a recipient is paused. Only the peer can end either,
-    /// so the session has to stay connected.
+    /// Whether tells were sent and are not confirmed, a recipient is paused, or the peer's leave waits for a
+    /// Teller. The session then has to stay connected.
     bool awaits_peer() const noexcept {
-        return queues_.has_pauses() || (sender() && !sender()->is_settled());
+        return queues_.has_pauses() || (sender() && !sender()->is_settled()) || awaits_tellers();
     }
     bool has_tells() const { return awaits_peer() || !queues_.empty(); }
     /// Whether the peer has acknowledged anything on the last connection.
@@ -94,6 +96,11 @@ private:
     void note_dropped(std::uint64_t of_application);
     void update_flush();
     void on_peer_leaving();
+    /// Whether TellsSent has to wait for gathered tells.
+    bool awaits_tellers() const noexcept {
+        const LaneQueue* const queue = awaits_tells_sent_ ? queues_.find(wire::Lane::Ordinary) : nullptr;
+        return queue != nullptr && queue->has_gathered_tells();
+    }
     bool owes_tells_sent() const;
     SessionAccount::Loss drop(wire::Lane lane, SessionEnd::Reason reason, Unsent unsent);
     std::vector<Slice> unconfirmed_frames(wire::Lane lane) const;

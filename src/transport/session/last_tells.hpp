@@ -27,7 +27,7 @@ public:
         if (bytes != received_) received_at_ = now;
         received_ = bytes;
     }
-    /// Tells are undelivered, so the sender may be silent only for lack of credit.
+    /// Tells are undelivered, so the sender may be silent only for lack of credit. Or it shows that it lives.
     void note_backlog(Instant now) noexcept { received_at_ = now; }
     void on_tells_sent() noexcept { are_sent_ = true; }
 
@@ -35,7 +35,7 @@ public:
         if (are_sent_) return false;
         if (sender_answers)
             return now < std::max(received_at_ + silence_max, closing_since + idle_answer_max);
-        // No pause applies to publications, so the silence may never come.
+        // No pause applies to muster's own messages, so the silence may never come.
         return now < std::min(received_at_ + paused_silence, closing_since + silence_max);
     }
 
