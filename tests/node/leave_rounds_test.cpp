@@ -181,11 +181,15 @@ TEST_P(LeaveRounds, WaitForTheTellsThatABusyWorkerHasGathered) {
     EXPECT_NEAR(took / 1.0s, 20, 0.2);
 }
 
-TEST_P(LeaveRounds, OutlastTheSessionTimeoutForATellerButNotForASilentOne) {
+TEST_P(LeaveRounds, OutlastTheSessionTimeoutForAWorkerButNotForASilentSender) {
     serve(1ms);
     add_backlog(1, 1);
-    const std::unique_ptr<Teller> teller = node(1).route(jobs.node()).teller();
-    ASSERT_EQ(teller->tell({.target_path = "/jobs"}), TellResult::Queued);
+    auto& worker = dynamic_cast<sim::Runtime&>(*node(1).workers()[0]);
+    worker.pause();
+    {
+        const net::OnWorker in_long_job{net::CurrentWorker{0, &worker}};
+        ASSERT_EQ(tell(node(1)), TellResult::Queued);
+    }
     const Duration alive = options.config.transport.session_timeout + 5s;
     begin_leave();
     world->run_for(alive);
@@ -194,6 +198,40 @@ TEST_P(LeaveRounds, OutlastTheSessionTimeoutForATellerButNotForASilentOne) {
     end_leave();
     EXPECT_EQ(outcome, "left");
     EXPECT_LT(took, alive + 10s);
+    worker.resume();
+}
+
+TEST_P(LeaveRounds, WaitOnlyBrieflyForATellerThatIsNotFlushed) {
+    serve(1ms);
+    add_backlog(1, 1);
+    std::uint64_t reported = 0;
+    node(1).on_session_ended([&reported](const SessionEnd& end) { reported += end.unconfirmed; }).detach();
+    const std::unique_ptr<Teller> teller = node(1).route(jobs.node()).teller();
+    ASSERT_EQ(teller->tell({.target_path = "/jobs"}), TellResult::Queued);
+    leave();
+    expect_no_loss();
+    EXPECT_LT(took, 5s);
+    teller->flush();
+    world->run_for(1s);
+    EXPECT_EQ(reported, 1U);
+}
+
+TEST_P(LeaveRounds, EndSoonBesideAWorkerThatAlwaysHasABatch) {
+    serve(100us);
+    auto& worker = dynamic_cast<sim::Runtime&>(*node(1).workers()[0]);
+    worker.pause();
+    every(2ms, [&] {
+        worker.resume();
+        worker.post([&] {
+            tell(node(1));
+            worker.pause(); // ahead of its flush
+        });
+    });
+    world->run_for(100ms);
+    leave();
+    worker.resume();
+    expect_no_loss();
+    EXPECT_LT(took, 200ms);
 }
 
 TEST_P(LeaveRounds, WaitForATellerUntilItFlushesOrIsRefused) {
@@ -206,11 +244,11 @@ TEST_P(LeaveRounds, WaitForATellerUntilItFlushesOrIsRefused) {
         ASSERT_EQ(tellers.back()->tell(job), TellResult::Queued);
         ++accepted;
     }
-    world->after(5s, [&] { tellers[0]->flush(); });
-    world->after(10s, [&] { EXPECT_EQ(tellers[1]->tell(job), TellResult::NoRoute); });
+    world->after(1s, [&] { tellers[0]->flush(); });
+    world->after(2s, [&] { EXPECT_EQ(tellers[1]->tell(job), TellResult::NoRoute); });
     leave();
     expect_no_loss();
-    EXPECT_NEAR(took / 1.0s, 10, 0.2);
+    EXPECT_NEAR(took / 1.0s, 2, 0.2);
 }
 
 TEST_P(LeaveRounds, HaveTheSenderReportGatheredTellsThatTheyDoNotKnowOf) {

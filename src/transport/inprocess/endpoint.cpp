@@ -203,8 +203,9 @@ muster::detail::AskTime InProcessEndpoint::to_local(const muster::detail::AskTim
 TellResult InProcessEndpoint::accept_tell(InProcessEndpoint& from, const Tell& tell, Done done) {
     const bool is_refusable = !tell.reply && is_refused_by_leaver(wire::handler_path_of(tell.target_path));
     // First, so that a leave waits for each tell that it has not refused.
-    std::shared_ptr<void> intake = is_refusable && &from != this ? intake_.lock() : nullptr;
-    if (is_refusable && refuses(from)) [[unlikely]] {
+    const bool needs_intake = is_refusable && &from != this;
+    std::shared_ptr<void> intake = needs_intake ? intake_.lock() : nullptr;
+    if ((needs_intake && !intake) || (is_refusable && refuses(from))) [[unlikely]] {
         from.finish_tell(TellResult::NoRoute, std::move(done));
         return TellResult::NoRoute;
     }

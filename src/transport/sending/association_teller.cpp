@@ -2,6 +2,7 @@
 #include "association_teller.hpp"
 
 #include "base/actor_access.hpp"
+#include "net/worker_loops.hpp"
 #include "tell_queues.hpp"
 #include "written_tell.hpp"
 #include <muster/wire/frame.hpp>
@@ -10,9 +11,12 @@
 
 namespace muster::transport {
 
+/// On a worker only the Outlet makes one: the application gets a Teller that goes through the Outlet.
 AssociationTeller::AssociationTeller(std::shared_ptr<TellQueues> queues)
-    : queues_(std::move(queues)), lane_(queues_->get(wire::Lane::Ordinary)), addressed_(lane_.outbox_),
-      gathering_(lane_.outbox_) {}
+    : queues_(std::move(queues)), lane_(queues_->get(wire::Lane::Ordinary)),
+      batches_(net::current_worker().runtime != nullptr ? lane_.batches_of_workers_
+                                                        : lane_.batches_of_application_),
+      addressed_(lane_.outbox_), gathering_(lane_.outbox_) {}
 
 AssociationTeller::~AssociationTeller() {
     if (fork_stamp_.is_orphaned()) return;
@@ -21,7 +25,7 @@ AssociationTeller::~AssociationTeller() {
     } catch (const std::bad_alloc&) { // NOLINT(bugprone-empty-catch)
         // Without memory tells are lost in other places as well.
     }
-    if (has_batch_) --lane_.gathering_tellers_;
+    if (has_batch_) --batches_;
 }
 
 /// What a recipient is told behind a large tell waits for it.
@@ -128,7 +132,7 @@ Outbox::Put AssociationTeller::make_room(std::size_t payload_bytes) {
 /// Either the second look sees that the peer leaves, or the session sees this batch.
 bool AssociationTeller::begin_batch() noexcept {
     if (queues_->is_peer_leaving()) return false;
-    ++lane_.gathering_tellers_;
+    ++batches_;
     has_batch_ = true;
     return !queues_->is_peer_leaving();
 }
@@ -152,7 +156,7 @@ void AssociationTeller::hand_over() {
     if (put == Outbox::Put::Wake) lane_.wake_runner();
     if (put == Outbox::Put::Closed) report_lost(tells);
     if (!std::exchange(has_batch_, false)) return;
-    if (--lane_.gathering_tellers_ == 0 && queues_->is_peer_leaving()) lane_.wake_runner(); // for TellsSent
+    if (--batches_ == 0 && queues_->is_peer_leaving()) lane_.wake_runner(); // for TellsSent
 }
 
 } // namespace muster::transport

@@ -97,10 +97,8 @@ private:
     void update_flush();
     void on_peer_leaving();
     /// Whether TellsSent has to wait for gathered tells.
-    bool awaits_tellers() const noexcept {
-        const LaneQueue* const queue = awaits_tells_sent_ ? queues_.find(wire::Lane::Ordinary) : nullptr;
-        return queue != nullptr && queue->has_gathered_tells();
-    }
+    bool awaits_tellers() const noexcept { return awaits_tells_sent_ && has_awaited_batch(); }
+    bool has_awaited_batch() const noexcept;
     bool owes_tells_sent() const;
     SessionAccount::Loss drop(wire::Lane lane, SessionEnd::Reason reason, Unsent unsent);
     std::vector<Slice> unconfirmed_frames(wire::Lane lane) const;

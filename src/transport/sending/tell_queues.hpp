@@ -50,8 +50,9 @@ public:
 
     /// Whether the peer has paused any recipient.
     bool has_pauses() const noexcept { return (restrictions() & pauses_recipients) != 0; }
-    /// Whether the peer leaves, so that the application's tells answer NoRoute.
-    bool is_peer_leaving() const noexcept { return (restrictions() & peer_leaves) != 0; }
+    /// Whether the peer leaves, so that the application's tells answer NoRoute. Sequentially consistent,
+    /// because a Teller reads it after it has counted its batch.
+    bool is_peer_leaving() const noexcept { return (restrictions_.load() & peer_leaves) != 0; }
     /// False if refusal_of() is empty for every tell.
     bool is_restricted() const noexcept { return restrictions() != 0; }
     /// Whether the recipient of `tell` is paused.
