@@ -117,8 +117,8 @@ ClusterEventReader::~ClusterEventReader() {
         queue_->close();
 }
 
-boost::asio::awaitable<result<ClusterEvent>> ClusterEventReader::next() const {
-    return async_next(boost::asio::use_awaitable);
+ReadAwaitable<result<ClusterEvent>> ClusterEventReader::next() const {
+    return detail::ReadRaces::of<ClusterEvent>(default_executor(), Source{queue_});
 }
 
 boost::asio::any_io_executor ClusterEventReader::default_executor() const {

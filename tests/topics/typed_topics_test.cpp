@@ -264,6 +264,41 @@ TEST_F(RacingReads, LoseNothingInAChainOfReads) {
     expect_no_loss([this] { return quotes->next() || copies->next() || quiet->next(); });
 }
 
+TEST_F(RacingReads, LoseNothingInAChainAfterATimer) {
+    expect_no_loss([this] { return world[1].runtime->sleep_for(1h) || quotes->next() || copies->next(); });
+}
+
+TEST_F(RacingReads, LoseNothingInAChainAroundATimer) {
+    expect_no_loss([this] { return quotes->next() || world[1].runtime->sleep_for(1h) || copies->next(); });
+}
+
+TEST_F(RacingReads, LoseNothingToTheLastOfTwoOtherOperations) {
+    expect_no_loss([this] { return quotes->next() || world[1].runtime->sleep_for(1h) || yield(); });
+}
+
+TEST_F(RacingReads, LoseNothingInAChainThatIsPassedOnAsAnAwaitable) {
+    expect_no_loss([this] {
+        boost::asio::awaitable<std::variant<result<Quote>, result<void>>> pair =
+            quotes->next() || world[1].runtime->sleep_for(1h);
+        return std::move(pair) || copies->next();
+    });
+}
+
+TEST_F(RacingReads, CanBeSpawnedAndJoined) {
+    copies.emplace(receiver->subscribe<Quote>("quotes").value());
+    for (const long value : {1, 10, 100}) publish(Quote{value});
+    const auto loop = world[1].runtime->executor();
+    const auto add = [this](const std::exception_ptr& /*thrown*/, const auto& both) {
+        this->note(std::get<0>(both));
+        this->note(std::get<1>(both));
+    };
+    boost::asio::co_spawn(loop, quotes->next() && copies->next(), add);
+    ASSERT_TRUE(world.run_until([&] { return cents == 2; }));
+    const auto one = [this] { return quotes->next(); };
+    boost::asio::co_spawn(loop, one, [this](const std::exception_ptr&, const result<Quote>& q) { note(q); });
+    EXPECT_TRUE(world.run_until([&] { return cents == 12; }));
+}
+
 TEST_F(RacingReads, LoseNothingInNextOf) {
     expect_no_loss([this] { return next_of(1h, *quiet, *quotes, *copies); });
 }

@@ -3,11 +3,10 @@
 /// ClusterEventReader: cluster events, to be awaited one by one.
 #include <muster/language.hpp> // first
 
-#include <boost/asio/awaitable.hpp>
-#include <boost/asio/use_awaitable.hpp>
 #include <memory>
 #include <muster/node/completion.hpp>
 #include <muster/node/event_bus.hpp>
+#include <muster/node/read_awaitable.hpp> // IWYU pragma: export
 #include <utility>
 
 namespace muster {
@@ -40,9 +39,8 @@ public:
         return detail::initiate_read<ClusterEvent>(default_executor(), std::forward<Token>(token),
                                                    Source{queue_});
     }
-    /// The same for co_await. On one thread or strand, a read that loses in Asio's `||` takes no event. That
-    /// holds for two operands. To wait for events and topics with a timeout, use next_of().
-    boost::asio::awaitable<result<ClusterEvent>> next() const;
+    /// The same for co_await. A read that loses in Asio's `||` takes no event.
+    ReadAwaitable<result<ClusterEvent>> next() const;
 
 private:
     friend class ClusterEventBus;

@@ -4,14 +4,13 @@
 ///
 /// It waits on all sources and takes from the first that is ready, so no other source gives up a message.
 #include <atomic>
-#include <boost/asio/awaitable.hpp>
-#include <boost/asio/use_awaitable.hpp>
 #include <chrono>
 #include <cstddef>
 #include <limits>
 #include <memory>
 #include <muster/node/completion.hpp>
 #include <muster/node/event_reader.hpp>
+#include <muster/node/read_awaitable.hpp>
 #include <muster/sharding/topic_subscription.hpp>
 #include <optional>
 #include <tuple>
@@ -114,11 +113,9 @@ template <class Message, class... Others>
     requires(sizeof...(Others) > 0)
 [[nodiscard]] auto next_of(std::optional<std::chrono::milliseconds> timeout,
                            const TopicSubscription<Message>& first, const Others&... others) {
-    detail::AnySource any{detail::ReaderAccess::source_of(first, timeout),
-                          detail::ReaderAccess::source_of(others)...};
-    boost::asio::any_io_executor executor = any.lead().executor();
-    return detail::initiate_read<typename decltype(any)::Value>(std::move(executor),
-                                                                boost::asio::use_awaitable, std::move(any));
+    const detail::AnySource any{detail::ReaderAccess::source_of(first, timeout),
+                                detail::ReaderAccess::source_of(others)...};
+    return detail::ReadRaces::of<typename decltype(any)::Value>(any.lead().executor(), any);
 }
 
 } // namespace muster

@@ -82,6 +82,26 @@ TEST_F(EventReaders, MissOnlyIntermediateStatesIfTheyAreSlow) {
     EXPECT_GT(bus.counters().folded, 0U);
 }
 
+TEST_F(EventReaders, TakeNoEventWhenTheyLoseBesideAnotherOperation) {
+    install({"a"});
+    const ClusterEventReader first = bus.read(EventCategory::Member);
+    const ClusterEventReader second = bus.read(EventCategory::Member);
+    Turnstile never;
+    std::array<Texts, 2> won;
+    const auto select = [&]() -> awaitable<void> {
+        for (int i = 0; i < 6; ++i) {
+            const auto winner = co_await (never.wait() || first.next() || second.next());
+            won.at(winner.index() - 1)
+                .push_back(text_of(winner.index() == 1 ? std::get<1>(winner) : std::get<2>(winner)));
+        }
+    };
+    co_spawn(executor, select(), boost::asio::detached);
+    poll();
+    install({"a", "b", "c", "d"});
+    poll();
+    EXPECT_THAT(won, testing::Each(Texts{"MemberUp b", "MemberUp c", "MemberUp d"}));
+}
+
 TEST_F(EventReaders, TakeNoEventWhenTheyLoseInAnOr) {
     using boost::asio::experimental::awaitable_operators::operator||;
     install({"a"});
