@@ -147,6 +147,16 @@ result<void> ShapeDirectory::declare(const detail::MessageUse& use) {
     return {};
 }
 
+result<void> ShapeDirectory::declare_only_type(const detail::MessageUse& use) {
+    const result<bool> is_new = sent_types_.claim(static_cast<std::uint64_t>(use.naming), use);
+    if (!is_new) return is_new.error();
+    if (*is_new) {
+        const std::scoped_lock lock{mutex_};
+        fitting_.clear();
+    }
+    return declare(use);
+}
+
 result<std::uint8_t> ShapeDirectory::relay(std::string_view key, detail::MessageSource source) {
     const std::scoped_lock lock{mutex_};
     const std::span<const Record> written = records_of(key, source);
@@ -258,7 +268,8 @@ const result<void>& ShapeDirectory::verdict(Entries::iterator entry, const detai
 
 bool ShapeDirectory::do_all_fit(const detail::MessageUse& use) {
     std::pair known{id_of_use(use), std::string{use.key}};
-    if (doubted_.contains(known)) return false;
+    if (doubted_.contains(known) || sent_types_.other_owner(static_cast<std::uint64_t>(use.naming), use))
+        return false;
     for (auto entry = entries_.lower_bound(Declaration{.key = known.second});
          entry != entries_.end() && entry->first.key == use.key; ++entry) {
         if (verdict(entry, use)) continue;
@@ -287,9 +298,24 @@ ShapeDirectory::Record* ShapeDirectory::find_misfit(std::span<Record> records,
     return has_own_type ? nullptr : &*first;
 }
 
+/// A writer's type with another name is usually the reader's type in another release. It is not if this node
+/// sends it too.
+ShapeDirectory::Record* ShapeDirectory::find_other_own_type(std::span<Record> records,
+                                                            const detail::MessageUse& use) const {
+    const auto sent = sent_types_.other_owner(static_cast<std::uint64_t>(use.naming), use);
+    const auto is_sent = [&sent](const Record& record) { return record.entry->first.type_name == sent; };
+    return !records.empty() && std::ranges::all_of(records, is_sent) ? &records.front() : nullptr;
+}
+
 Error ShapeDirectory::describe(const Record& misfit, const detail::MessageUse& use,
                                detail::MessageSource source) const {
-    const Error& cause = verdict(misfit.entry, use).error();
+    const result<void>& fit = verdict(misfit.entry, use);
+    const Error cause =
+        fit ? Error{Errc::mismatch, std::string{use.root},
+                    fmt::format("it is another type of this program than {}; give each type a "
+                                "manifest of its own",
+                                Declaration::name_of(*use.type))}
+            : fit.error();
     std::string writer = source.node->address().host_port();
     std::string reader = self_.host_port();
     if (use.is_read_by_peer) std::swap(writer, reader);
@@ -305,7 +331,9 @@ result<void> ShapeDirectory::check(const detail::MessageUse& use, detail::Messag
         fitting_.add(use);
         return {};
     }
-    Record* const misfit = find_misfit(records_of(use.key, source), use);
+    const std::span<Record> records = records_of(use.key, source);
+    Record* misfit = find_misfit(records, use);
+    if (misfit == nullptr) misfit = find_other_own_type(records, use);
     if (misfit == nullptr) return {};
     Error why = describe(*misfit, use, source);
     const bool is_first = !std::exchange(misfit->is_reported, true);

@@ -6,8 +6,10 @@
 /// the tells. So when a message is handled, the reader has its writer's declaration, if there is one.
 ///
 /// Equal declarations of all logs share one entry, which keeps the verdicts of the readers. A use is in
-/// `fitting_` only while every entry of its key fits it, so a new entry empties that table.
+/// `fitting_` only while every entry of its key fits it, and the node sends no other type under that key. So
+/// a new entry or sent type empties that table.
 #include "declaration.hpp"
+#include "manifest_owners.hpp"
 #include <atomic>
 #include <functional>
 #include <map>
@@ -48,6 +50,7 @@ public:
 
     const detail::MessageType& alias(const detail::MessageType& type, std::string_view key) override;
     result<void> declare(const detail::MessageUse& use) override;
+    result<void> declare_only_type(const detail::MessageUse& use) override;
     result<void> check(const detail::MessageUse& use, detail::MessageSource source) override;
     /// Declares what `source` has declared for `key`, for a message that this node passes on. Returns the
     /// MessageSource::relay for the next reader. Error: limit_reached.
@@ -111,6 +114,7 @@ private:
     static const result<void>& verdict(Entries::iterator entry, const detail::MessageUse& use);
     bool do_all_fit(const detail::MessageUse& use);
     static Record* find_misfit(std::span<Record> records, const detail::MessageUse& use);
+    Record* find_other_own_type(std::span<Record> records, const detail::MessageUse& use) const;
     Error describe(const Record& misfit, const detail::MessageUse& use, detail::MessageSource source) const;
 
     const Address self_;
@@ -127,6 +131,7 @@ private:
     std::set<std::pair<UseId, std::string>> doubted_;  ///< the uses that some entry of their key does not fit
     std::size_t bytes_ = 0;
     Instant sweep_due_ = Instant::min();
+    ManifestOwners sent_types_; ///< a scope is a naming
 };
 
 } // namespace muster::wire

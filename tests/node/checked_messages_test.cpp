@@ -38,6 +38,12 @@ struct EditedOrder {
     long cents = 500;
     std::string note{};
 };
+struct CancelledOrder : OldOrder {
+    template <class Archive>
+    void serialize(Archive& archive, unsigned /*version*/) {
+        archive& build& cents& note;
+    }
+};
 struct Lookup {
     static constexpr auto manifest = "lookup";
 };
@@ -154,6 +160,32 @@ TEST_F(CheckedMessages, AReplyThatDoesNotFitFailsItsAsk) {
     EXPECT_EQ(ask<LongerOrder>(1, at(0), Lookup{}), "500");
     EXPECT_THAT(ask<EditedOrder>(1, at(0), Lookup{}),
                 AllOf(HasSubstr("order.cents ("), names_nodes(0, 1), HasSubstr("the ask has run")));
+}
+
+TEST_F(CheckedMessages, ANodeSendsOneTypeUnderAManifest) {
+    start(2);
+    serve<OldOrder>(0);
+    tell(1, at(0), OldOrder{});
+    for (int attempt = 0; attempt < 2; ++attempt) {
+        const auto told = typed(1).try_tell(at(0), EditedOrder{});
+        ASSERT_FALSE(told);
+        EXPECT_EQ(told.error(), Errc::invalid_argument);
+        EXPECT_THAT(told.error().message(), AllOf(HasSubstr("OldOrder"), HasSubstr("EditedOrder")));
+    }
+    tell(1, at(0), OldOrder{.cents = 7});
+    EXPECT_THAT(handled, ElementsAre(500, 7));
+}
+
+TEST_F(CheckedMessages, ATypeThatANodeSendsIsNotReadThereAsAnother) {
+    start(3);
+    serve<OldOrder>(0);
+    tell(1, at(0), LongerOrder{.cents = 1}); // it may be of another release
+    tell(0, at(0), CancelledOrder{{.cents = 2}});
+    EXPECT_THAT(ask<OldOrder>(2, at(0), CancelledOrder{{.cents = 3}}),
+                AllOf(HasSubstr("OldOrder"), HasSubstr("CancelledOrder"), HasSubstr("the ask has not run")));
+    tell(1, at(0), LongerOrder{.cents = 4});
+    EXPECT_THAT(handled, ElementsAre(1, 4));
+    EXPECT_THAT(dead, ElementsAre("order", "order"));
 }
 
 TEST_F(CheckedMessages, ARegisteredTypeWithoutASerializerGainsNoField) {

@@ -143,6 +143,38 @@ TEST_F(TypedTopics, RefuseBadArguments) {
     EXPECT_EQ(outcome().error(), Errc::invalid_argument);
 }
 
+struct Rebate {
+    static constexpr auto manifest = "quote";
+    long cents = 0;
+};
+
+TEST_F(TypedTopics, RefuseASecondTypeOfOneManifestInATopic) {
+    const auto names_both = [](const Error& error) {
+        return error == Errc::invalid_argument && error.message().find("::Quote") != std::string::npos &&
+               error.message().find("::Rebate") != std::string::npos;
+    };
+    publish(Quote{1});
+    const auto published = sender->publish_value("quotes", Rebate{2});
+    EXPECT_TRUE(!published && names_both(published.error()));
+    const auto by_subscriber = receiver->publish_value("quotes", Rebate{3});
+    EXPECT_TRUE(!by_subscriber && names_both(by_subscriber.error()));
+    const auto subscribed = receiver->subscribe<Rebate>("quotes");
+    EXPECT_TRUE(!subscribed && names_both(subscribed.error()));
+    publish(Quote{4});
+    EXPECT_EQ(next().value().cents, 1);
+    EXPECT_EQ(next().value().cents, 4);
+}
+
+TEST_F(TypedTopics, TakeTwoTypesOfOneManifestInTwoTopics) {
+    const auto rebates = receiver->subscribe<Rebate>("rebates").value();
+    ASSERT_TRUE(world.run_until([&] { return sender->subscribing_nodes("rebates") == 1; }));
+    sender->publish_value("rebates", Rebate{2}).value();
+    publish(Quote{1});
+    rebates.async_next(1s, [this](const result<Rebate>& rebate) { read = Quote{rebate.value().cents}; });
+    EXPECT_EQ(outcome().value().cents, 2);
+    EXPECT_EQ(next().value().cents, 1);
+}
+
 struct PriceLadder {
     static constexpr auto manifest = "ladder";
     struct Order {

@@ -76,6 +76,9 @@ public:
     /// Succeeds also if `source` has declared nothing for the key. Error: mismatch, whose advice names the
     /// type, the field and both nodes. It has been counted and logged.
     virtual result<void> check(const MessageUse& use, MessageSource source) = 0;
+    /// As declare(), for a tell, an ask or a reply. Further error: invalid_argument if this node has sent
+    /// another type under that manifest and naming.
+    virtual result<void> declare_only_type(const MessageUse& use) = 0;
 
 protected:
     /// A set of uses that may forget any of them.
