@@ -8,6 +8,7 @@
 #include <boost/asio/experimental/awaitable_operators.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/strand.hpp>
+#include <muster/net/spawn_blocking.hpp>
 #include <muster/net/task_group.hpp>
 #include <muster/sharding/actors.hpp>
 #include <set>
@@ -173,6 +174,8 @@ TEST_F(TypedTopics, TakeTwoTypesOfOneManifestInTwoTopics) {
     rebates.async_next(1s, [this](const result<Rebate>& rebate) { read = Quote{rebate.value().cents}; });
     EXPECT_EQ(outcome().value().cents, 2);
     EXPECT_EQ(next().value().cents, 1);
+    EXPECT_FALSE(sender->publish_value("quotes", Rebate{3}));
+    EXPECT_FALSE(sender->publish_value("rebates", Quote{4}));
 }
 
 struct PriceLadder {
@@ -326,9 +329,26 @@ TEST_F(RacingReads, CanBeSpawnedAndJoined) {
     };
     boost::asio::co_spawn(loop, quotes->next() && copies->next(), add);
     ASSERT_TRUE(world.run_until([&] { return cents == 2; }));
-    const auto one = [this] { return quotes->next(); };
+    const auto one = [this]() -> boost::asio::awaitable<result<Quote>> { return quotes->next(); };
     boost::asio::co_spawn(loop, one, [this](const std::exception_ptr&, const result<Quote>& q) { note(q); });
-    EXPECT_TRUE(world.run_until([&] { return cents == 12; }));
+    ASSERT_TRUE(world.run_until([&] { return cents == 12; }));
+    spawn_blocking(loop, quotes->next(),
+                   [this](const std::exception_ptr&, const result<Quote>& q) { note(q); });
+    EXPECT_TRUE(world.run_until([&] { return cents == 112; }));
+}
+
+TEST_F(RacingReads, GiveOneMessageToOneOfTwoReadersOfASubscription) {
+    publish(Quote{1});
+    int refused = 0;
+    const auto count = [&](const std::exception_ptr& /*thrown*/, const auto& first) {
+        const result<Quote>& quote = std::get<0>(first);
+        if (quote) return this->note(quote);
+        if (quote.error() == Errc::invalid_argument) ++refused;
+    };
+    net::Runtime& runtime = *world[1].runtime;
+    for (int reader = 0; reader < 2; ++reader)
+        boost::asio::co_spawn(runtime.executor(), quotes->next() || runtime.sleep_for(1h), count);
+    EXPECT_TRUE(world.run_until([&] { return cents == 1 && refused == 1; }));
 }
 
 TEST_F(RacingReads, LoseNothingInNextOf) {

@@ -39,9 +39,9 @@ template <class Result>
 struct WorkValue {
     using Type = std::decay_t<Result>;
 };
-template <class T, class Executor>
-struct WorkValue<boost::asio::awaitable<T, Executor>> {
-    using Type = T;
+template <LazyCoroutine Coroutine>
+struct WorkValue<Coroutine> {
+    using Type = typename Coroutine::value_type;
 };
 /// What the function `Work` returns, or what the coroutine that it starts returns.
 template <class Work>
@@ -113,9 +113,12 @@ private:
     }
 
     static void run(const boost::asio::any_io_executor& executor, Job job) {
-        if constexpr (is_asio_awaitable<std::invoke_result_t<Work&>>) {
+        using Result = std::invoke_result_t<Work&>;
+        if constexpr (is_asio_awaitable<Result>) {
+            // co_spawn refuses a function that returns a derived class, such as ReadAwaitable.
+            using Base = boost::asio::awaitable<typename Result::value_type, typename Result::executor_type>;
             // A Job has no cancellation slot, so no cancellation crosses threads inside co_spawn.
-            const auto begin = [&work = job.work()] { return work(); };
+            const auto begin = [&work = job.work()]() -> Base { return work(); };
             boost::asio::co_spawn(executor, begin, std::move(job));
         } else {
             std::exception_ptr thrown;

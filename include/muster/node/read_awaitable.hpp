@@ -158,7 +158,8 @@ inline constexpr bool is_asio_awaitable<ReadAwaitable<T>> = true;
 /// <boost/asio/experimental/awaitable_operators.hpp>.
 ///
 /// Converted to its base class, or awaited by a coroutine that is the operand, it is an operation like any
-/// other, whose result Asio may discard.
+/// other, whose result Asio may discard. co_spawn() takes it, but a function that is passed to co_spawn() has
+/// to return the base class.
 template <class T>
 class [[nodiscard]] ReadAwaitable : public boost::asio::awaitable<T> {
 public:
@@ -186,11 +187,3 @@ private:
 };
 
 } // namespace muster
-
-/// co_spawn() takes a function that returns a ReadAwaitable, as it takes one that returns the base class.
-namespace boost::asio::detail {
-template <class T>
-struct awaitable_signature; // NOLINT(readability-identifier-naming): Asio's name
-template <class T>
-struct awaitable_signature<muster::ReadAwaitable<T>> : awaitable_signature<awaitable<T>> {};
-} // namespace boost::asio::detail
