@@ -8,6 +8,7 @@
 #include <boost/asio/experimental/awaitable_operators.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/strand.hpp>
+#include <muster/net/spawn_blocking.hpp>
 #include <muster/net/task_group.hpp>
 #include <muster/sharding/actors.hpp>
 #include <set>
@@ -143,6 +144,40 @@ TEST_F(TypedTopics, RefuseBadArguments) {
     EXPECT_EQ(outcome().error(), Errc::invalid_argument);
 }
 
+struct Rebate {
+    static constexpr auto manifest = "quote";
+    long cents = 0;
+};
+
+TEST_F(TypedTopics, RefuseASecondTypeOfOneManifestInATopic) {
+    const auto names_both = [](const Error& error) {
+        return error == Errc::invalid_argument && error.message().find("::Quote") != std::string::npos &&
+               error.message().find("::Rebate") != std::string::npos;
+    };
+    publish(Quote{1});
+    const auto published = sender->publish_value("quotes", Rebate{2});
+    EXPECT_TRUE(!published && names_both(published.error()));
+    const auto by_subscriber = receiver->publish_value("quotes", Rebate{3});
+    EXPECT_TRUE(!by_subscriber && names_both(by_subscriber.error()));
+    const auto subscribed = receiver->subscribe<Rebate>("quotes");
+    EXPECT_TRUE(!subscribed && names_both(subscribed.error()));
+    publish(Quote{4});
+    EXPECT_EQ(next().value().cents, 1);
+    EXPECT_EQ(next().value().cents, 4);
+}
+
+TEST_F(TypedTopics, TakeTwoTypesOfOneManifestInTwoTopics) {
+    const auto rebates = receiver->subscribe<Rebate>("rebates").value();
+    ASSERT_TRUE(world.run_until([&] { return sender->subscribing_nodes("rebates") == 1; }));
+    sender->publish_value("rebates", Rebate{2}).value();
+    publish(Quote{1});
+    rebates.async_next(1s, [this](const result<Rebate>& rebate) { read = Quote{rebate.value().cents}; });
+    EXPECT_EQ(outcome().value().cents, 2);
+    EXPECT_EQ(next().value().cents, 1);
+    EXPECT_FALSE(sender->publish_value("quotes", Rebate{3}));
+    EXPECT_FALSE(sender->publish_value("rebates", Quote{4}));
+}
+
 struct PriceLadder {
     static constexpr auto manifest = "ladder";
     struct Order {
@@ -262,6 +297,58 @@ TEST_F(RacingReads, LoseNothingInAChain) {
 
 TEST_F(RacingReads, LoseNothingInAChainOfReads) {
     expect_no_loss([this] { return quotes->next() || copies->next() || quiet->next(); });
+}
+
+TEST_F(RacingReads, LoseNothingInAChainAfterATimer) {
+    expect_no_loss([this] { return world[1].runtime->sleep_for(1h) || quotes->next() || copies->next(); });
+}
+
+TEST_F(RacingReads, LoseNothingInAChainAroundATimer) {
+    expect_no_loss([this] { return quotes->next() || world[1].runtime->sleep_for(1h) || copies->next(); });
+}
+
+TEST_F(RacingReads, LoseNothingToTheLastOfTwoOtherOperations) {
+    expect_no_loss([this] { return quotes->next() || world[1].runtime->sleep_for(1h) || yield(); });
+}
+
+TEST_F(RacingReads, LoseNothingInAChainThatIsPassedOnAsAnAwaitable) {
+    expect_no_loss([this] {
+        boost::asio::awaitable<std::variant<result<Quote>, result<void>>> pair =
+            quotes->next() || world[1].runtime->sleep_for(1h);
+        return std::move(pair) || copies->next();
+    });
+}
+
+TEST_F(RacingReads, CanBeSpawnedAndJoined) {
+    copies.emplace(receiver->subscribe<Quote>("quotes").value());
+    for (const long value : {1, 10, 100}) publish(Quote{value});
+    const auto loop = world[1].runtime->executor();
+    const auto add = [this](const std::exception_ptr& /*thrown*/, const auto& both) {
+        this->note(std::get<0>(both));
+        this->note(std::get<1>(both));
+    };
+    boost::asio::co_spawn(loop, quotes->next() && copies->next(), add);
+    ASSERT_TRUE(world.run_until([&] { return cents == 2; }));
+    const auto one = [this]() -> boost::asio::awaitable<result<Quote>> { return quotes->next(); };
+    boost::asio::co_spawn(loop, one, [this](const std::exception_ptr&, const result<Quote>& q) { note(q); });
+    ASSERT_TRUE(world.run_until([&] { return cents == 12; }));
+    spawn_blocking(loop, quotes->next(),
+                   [this](const std::exception_ptr&, const result<Quote>& q) { note(q); });
+    EXPECT_TRUE(world.run_until([&] { return cents == 112; }));
+}
+
+TEST_F(RacingReads, GiveOneMessageToOneOfTwoReadersOfASubscription) {
+    publish(Quote{1});
+    int refused = 0;
+    const auto count = [&](const std::exception_ptr& /*thrown*/, const auto& first) {
+        const result<Quote>& quote = std::get<0>(first);
+        if (quote) return this->note(quote);
+        if (quote.error() == Errc::invalid_argument) ++refused;
+    };
+    net::Runtime& runtime = *world[1].runtime;
+    for (int reader = 0; reader < 2; ++reader)
+        boost::asio::co_spawn(runtime.executor(), quotes->next() || runtime.sleep_for(1h), count);
+    EXPECT_TRUE(world.run_until([&] { return cents == 1 && refused == 1; }));
 }
 
 TEST_F(RacingReads, LoseNothingInNextOf) {

@@ -44,8 +44,8 @@ private:
 
     const std::shared_ptr<TellQueues> queues_;
     const ForkStamp fork_stamp_{};
-    LaneQueue& lane_;
-    std::atomic<std::uint16_t>& batches_; ///< the lane's count for this kind of Teller ///< the ordinary one
+    LaneQueue& lane_;                     ///< the ordinary one
+    std::atomic<std::uint16_t>& batches_; ///< the lane's count for this kind of Teller
     // At most one of these has tells.
     AddressedTells addressed_;
     Gathering gathering_;
