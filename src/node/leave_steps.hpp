@@ -30,7 +30,7 @@ public:
 
 /// A backlog with a constant description.
 template <class AwaitedUntil>
-std::shared_ptr<LeaveBacklog> backlog_of(std::string description, AwaitedUntil awaited_until) {
+std::shared_ptr<LeaveBacklog> backlog_of(std::string description, AwaitedUntil end_of_wait) {
     struct Backlog final : LeaveBacklog {
         Backlog(std::string its_text, AwaitedUntil its_poll)
             : text(std::move(its_text)), poll(std::move(its_poll)) {}
@@ -39,7 +39,7 @@ std::shared_ptr<LeaveBacklog> backlog_of(std::string description, AwaitedUntil a
         std::string text;
         AwaitedUntil poll;
     };
-    return std::make_shared<Backlog>(std::move(description), std::move(awaited_until));
+    return std::make_shared<Backlog>(std::move(description), std::move(end_of_wait));
 }
 
 /// The node's loop.
