@@ -25,7 +25,7 @@ import lint
 import not_run
 
 BASELINE = '5f064bc'
-LAST_LINTED = 'a9fc5dbd'
+LAST_LINTED = '65ea6e04'
 # Most of clang-tidy's time goes into system headers, so this many files share one translation unit.
 UNIT_FILES_MAX = 100
 INCLUDE_BLOCK = re.compile(rb'(?m)(?:^#include .*\n)+')
