@@ -11,6 +11,8 @@ test('sharding', executable('muster-sharding-tests',
           'direct_messages_test.cpp', 'large_asks_test.cpp', 'stale_members_test.cpp', 'handover_test.cpp', 'large_groups_test.cpp',
           'leave_backlog_test.cpp', 'link_withdrawal_test.cpp'),
     kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, gtest]),
+  # Without memory, a sanitizer ends the process instead of throwing bad_alloc.
+  args: is_sanitized ? ['--gtest_filter=-StatesBeyondMemory.*'] : [],
   protocol: 'gtest', suite: 'sharding', priority: 10)
 test('actors', executable('muster-actor-tests',
     files('actors/turns_test.cpp', 'actors/life_test.cpp', 'actors/moves_test.cpp', 'actors/store_test.cpp',
