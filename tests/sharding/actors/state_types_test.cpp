@@ -112,7 +112,10 @@ TEST_F(StateTypes, AMoveKeepsAnObjectBehindTwoPointers) {
     EXPECT_EQ(logged("sharding.state.sharing_lost"), "");
 }
 
-TEST_F(StateTypes, AMoveKeepsEqualObjectsApart) { EXPECT_EQ(moved<Indexes>(2, 1), 2); }
+TEST_F(StateTypes, AMoveKeepsEqualObjectsApartAndReportsNoOwnerOutsideTheState) {
+    EXPECT_EQ(moved<Indexes>(2, 1), 2);
+    EXPECT_EQ(logged("sharding.state.sharing_lost"), "");
+}
 
 TEST_F(StateTypes, TheStoreKeepsAnObjectBehindTwoPointers) {
     struct Sharer : Actor<Sharer, Get> {
