@@ -25,10 +25,13 @@ const std::string& long_shapes_key() {
     return key;
 }
 
-KeyRecord long_shapes_record(std::vector<std::string> texts) {
+/// The record gets no cell, because its key belongs to another shard.
+void put_long_shapes(EntityTable& table, const ShapeRegistry& shapes) {
+    std::vector<std::string> texts = shapes.long_shapes();
+    if (texts.empty()) return;
     KeyRecord record;
     record.inheritance.emplace().state = encode_record(ShapeRecord{std::move(texts)});
-    return record;
+    table.add_unloaded(long_shapes_key(), '\0' + encode_record(record));
 }
 
 void take_long_shapes(EntityTable& table, ShapeRegistry& shapes) {
@@ -251,8 +254,7 @@ bool ActorHost::has_borrowed_keys(Shard shard) {
 
 void ActorHost::end(Shard shard, UniqueFunction<void()> done) {
     shards_[shard].is_ending = true;
-    if (auto texts = context().shapes->long_shapes(); !texts.empty() && has_keys(shard))
-        add_cell(shards_[shard], long_shapes_key()).restore(long_shapes_record(std::move(texts)));
+    if (has_keys(shard)) put_long_shapes(*shards_[shard].table, *context().shapes);
     walk(shard, [this, shard, done = std::move(done)](net::TimeBudget& budget) mutable {
         if (!end_some(shard, budget)) return false;
         done();

@@ -390,6 +390,32 @@ TEST_F(StateShapes, ALongShapeIsCheckedWithoutAStoreAlsoAfterHostsThatDidNotStar
     EXPECT_EQ(first.group().status().entities, 0U);
 }
 
+TEST_F(StateShapes, AllHostsCanLeaveWhileOneUnloadsTheStatesOfALongShape) {
+    struct Slow : Actor<Slow, Later> {
+        explicit Slow(sim::Runtime& of_node) : runtime(of_node) {}
+        ~Slow() { runtime.spend(100us); }
+        Slow(const Slow&) = delete;
+        Slow& operator=(const Slow&) = delete;
+        std::string on(Later /*message*/) const { return state.text(); }
+        sim::Runtime& runtime;
+        Wide<First> state;
+    };
+    options.store = nullptr;
+    options.count = 3;
+    SimNode& node = world[add_node()];
+    const auto slow = Actors<Slow>::start(node.daemon(), options, std::ref(*node.runtime)).value();
+    ASSERT_TRUE(get(slow, "0"));
+    constexpr std::size_t keys = 10'000; // so the leave interrupts the unloading of a shard
+    for (std::size_t key = 1; key < keys; ++key) slow.tell(to_string(key), Later{}).value();
+    ASSERT_TRUE(world.run_until([&] { return slow.group().status().entities == keys; }));
+
+    SimNode& heir = world[add_node()];
+    const auto other = Actors<Slow>::start(heir.daemon(), options, std::ref(*heir.runtime)).value();
+    ASSERT_TRUE(world.run_until([&] { return slow.group().status().entities < keys; }));
+    EXPECT_TRUE(leave_all());
+    EXPECT_EQ(slow.group().status().entities, 0U);
+}
+
 TEST_F(StateShapes, EachWriteOfAnOversizedStateIsCountedAndFewAreLogged) {
     const auto type = deploy<Account<Appended>>();
     ASSERT_TRUE(set(type, std::string(49'000, 'x')));

@@ -89,15 +89,18 @@ void EntityTable::unload(Slot& slot, const SaveFailed& failed) {
     if (slot.entity) net::note_application_call();
     try {
         const auto saved = slot.entity ? slot.entity->save() : std::nullopt;
-        if (saved || !slot.entity) {
-            append_entity_record(unloaded_, key_of(slot), saved ? std::string_view{*saved} : state_of(slot));
-            ++unloaded_count_;
-        }
+        if (saved || !slot.entity)
+            add_unloaded(key_of(slot), saved ? std::string_view{*saved} : state_of(slot));
     } catch (...) {
         has_lost_states_ = true;
         failed(key_of(slot), what_of(std::current_exception()));
     }
     erase(slot);
+}
+
+void EntityTable::add_unloaded(std::string_view key, std::string_view state) {
+    append_entity_record(unloaded_, key, state);
+    ++unloaded_count_;
 }
 
 std::string EntityTable::take_unloaded() {

@@ -37,6 +37,8 @@ public:
     Slot* next_to_unload() noexcept;
     /// Saves the key's state, and erases the key.
     void unload(Slot& slot, const SaveFailed& failed);
+    /// As if a key with this state had been unloaded.
+    void add_unloaded(std::string_view key, std::string_view state);
     /// The state of a shard with the keys that were unloaded.
     std::string take_unloaded();
 
