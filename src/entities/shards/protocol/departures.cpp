@@ -43,7 +43,9 @@ void Departures::on_parked(Shard shard, Instant now) {
     if (state_bytes > standings_.of(move.target.node)->offer_limit.bytes) {
         if (const NodeId other = standings_.receiver_of(shard, state_bytes); other != NodeId::None) {
             abort(shard);
-            return start(shard, other, NodeId::None);
+            start(shard, other, NodeId::None);
+            // If it cannot receive yet, the shard comes here again, but only after a hail.
+            return targets_.at(other).answered_at.reset();
         }
         holdings_.drop_state(shard);
     }

@@ -146,9 +146,12 @@ bool Standings::can_receive(NodeId node) const {
 
 NodeId Standings::receiver_of(Shard shard, std::size_t state_bytes) const {
     std::map<Placement::Health, std::vector<NodeId>> by_health;
-    for (const auto& [id, peer] : peers_)
-        if (id != roster_.self() && can_receive(id) && state_bytes <= of(id)->offer_limit.bytes)
-            by_health[health_of(id, peer)].push_back(id);
+    for (const auto& [id, entry] : roster_.entries()) {
+        const Standing* const standing = id != roster_.self() && entry.is_host() ? of(id) : nullptr;
+        if (standing && !standing->is_leaving && state_bytes <= standing->offer_limit.bytes)
+            by_health[can_receive(id) ? health_of(id, peers_.at(id)) : Placement::Health::Leaving].push_back(
+                id);
+    }
     if (by_health.empty()) return NodeId::None;
     const std::vector<NodeId>& best = by_health.begin()->second;
     return best[shard % best.size()];
