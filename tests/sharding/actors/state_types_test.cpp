@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// What a move keeps of a state, by its type and its Serializer.
 #include "probe_nodes.hpp"
+#include <boost/serialization/split_member.hpp>
 #include <muster/sharding/memory_entity_store.hpp>
 
 namespace muster::test::state_types {
@@ -243,15 +244,39 @@ TEST_F(StateTypes, AnOlderReleaseThatCannotNumberThePointersDoesNotStart) {
     EXPECT_THAT(failure, HasSubstr("shared_ptrs"));
 }
 
+struct Unique {
+    std::unique_ptr<long> pointer = std::make_unique<long>();
+};
+struct Shared {
+    std::shared_ptr<long> pointer;
+};
+
 TEST_F(StateTypes, ANewerReleaseThatCannotNumberThePointersJoinsNone) {
-    struct Unique {
-        std::unique_ptr<long> pointer = std::make_unique<long>();
-    };
-    struct Shared {
-        std::shared_ptr<long> pointer;
-    };
     EXPECT_EQ((moved<HeadedPair<Unique>, HeadedPair<Shared>>(1, 1)), 2);
     EXPECT_THAT(logged("sharding.state.sharing_lost"), HasSubstr("between releases"));
+}
+
+/// Its load() expects a new value.
+struct Total {
+    long sum = 0;
+    void save(auto& archive, unsigned /*version*/) const { archive& sum; }
+    void load(auto& archive, unsigned /*version*/) {
+        long stored = 0;
+        archive& stored;
+        sum += stored;
+    }
+    BOOST_SERIALIZATION_SPLIT_MEMBER()
+};
+template <class Head>
+struct TotalledPair {
+    HeadedPair<Head> pair{};
+    Total total{};
+    void set(long sum) { pair.set(1), total.sum = sum; }
+    long get() const { return total.sum; }
+};
+
+TEST_F(StateTypes, AStateWhoseLinksDoNotApplyIsLoadedIntoANewEntity) {
+    EXPECT_EQ((moved<TotalledPair<Unique>, TotalledPair<Shared>>(5, 0)), 5);
 }
 
 struct Ranking {

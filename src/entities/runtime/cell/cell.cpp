@@ -58,6 +58,14 @@ Cell::~Cell() { destroy_entity(); }
 
 Cell* Cell::take_constructing() noexcept { return std::exchange(constructing_cell, nullptr); }
 
+void Cell::construct_entity() {
+    state_.replace(nullptr);
+    constructing_cell = this;
+    const auto forget = [](Cell* /*cell*/) { constructing_cell = nullptr; };
+    if (const std::unique_ptr<Cell, decltype(forget)> guard{this, forget})
+        state_.replace(context().type.create());
+}
+
 PendingWork& Cell::pending() {
     if (!pending_) pending_ = std::make_unique<PendingWork>(host_, *this);
     return *pending_;
@@ -462,10 +470,7 @@ boost::asio::awaitable<void> Cell::activate() {
     const std::optional<StartingState> start = co_await std::move(loading);
     if (!start || exclusive_->is_overdue) co_return;
 
-    constructing_cell = this;
-    const auto forget = [](Cell* /*cell*/) { constructing_cell = nullptr; };
-    if (const std::unique_ptr<Cell, decltype(forget)> guard{this, forget})
-        state_.replace(context().type.create());
+    construct_entity();
     saving().adopt(*this, *start, inheritance);
     for (const TimerRecord& timer : inheritance.timers) timers().set(timer);
     saving().begin_turn(*exclusive_);

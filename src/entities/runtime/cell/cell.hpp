@@ -68,6 +68,7 @@ public:
     const ActorContext& context() const noexcept override { return host_.context(); }
     ActorLoop& loop() const noexcept override { return host_.loop(); }
     EntityState& state() noexcept override { return state_; }
+    void construct_entity() override;
     std::uint64_t note_state_write(std::size_t bytes) override { return state_.note_write(*this, bytes); }
     LifeCycle life() const noexcept override { return life_; }
     void request(LifeEvent event) noexcept override { apply(life_, event); }

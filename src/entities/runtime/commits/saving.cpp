@@ -52,10 +52,9 @@ StartingState starting_state_of(const Inheritance& inheritance, StartReason with
 
 void adopt_starting_state(EntityPort& entity, const StartingState& start, const Inheritance& inheritance) {
     if (start.source == StartingState::Source::Store)
-        entity.state().adopt(entity.context(), start.stored.value(), {start.stored_shape}, false);
+        entity.state().adopt(entity, start.stored.value(), {start.stored_shape}, false);
     if (start.source == StartingState::Source::Inheritance && !inheritance.is_stateless)
-        entity.state().adopt(entity.context(), inheritance.state, {inheritance.shape_tag, inheritance.shape},
-                             true);
+        entity.state().adopt(entity, inheritance.state, {inheritance.shape_tag, inheritance.shape}, true);
 }
 
 } // namespace muster::sharding

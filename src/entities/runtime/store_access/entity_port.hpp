@@ -20,6 +20,8 @@ public:
     virtual const ActorContext& context() const noexcept = 0;
     virtual ActorLoop& loop() const noexcept = 0;
     virtual EntityState& state() noexcept = 0;
+    /// Gives the key a newly constructed entity, in place of one that has not started.
+    virtual void construct_entity() = 0;
     /// Call it for each write of the state. Returns the tag of its shape.
     virtual std::uint64_t note_state_write(std::size_t bytes) = 0;
     virtual LifeCycle life() const noexcept = 0;
