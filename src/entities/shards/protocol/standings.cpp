@@ -148,7 +148,9 @@ NodeId Standings::receiver_of(Shard shard, std::size_t state_bytes) const {
     std::map<Placement::Health, std::vector<NodeId>> by_health;
     for (const auto& [id, entry] : roster_.entries()) {
         const Standing* const standing = id != roster_.self() && entry.is_host() ? of(id) : nullptr;
-        if (standing && !standing->is_leaving && state_bytes <= standing->offer_limit.bytes)
+        if (!standing || standing->is_leaving) continue;
+        // A host names its limit only once it is ready.
+        if (!standing->is_ready || state_bytes <= standing->offer_limit.bytes)
             by_health[can_receive(id) ? health_of(id, peers_.at(id)) : Placement::Health::Leaving].push_back(
                 id);
     }
