@@ -59,7 +59,7 @@ Cell::~Cell() { destroy_entity(); }
 Cell* Cell::take_constructing() noexcept { return std::exchange(constructing_cell, nullptr); }
 
 void Cell::construct_entity() {
-    state_.replace(nullptr);
+    if (state_.replace(nullptr)) timers_.reset();
     constructing_cell = this;
     const auto forget = [](Cell* /*cell*/) { constructing_cell = nullptr; };
     if (const std::unique_ptr<Cell, decltype(forget)> guard{this, forget})
