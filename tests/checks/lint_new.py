@@ -25,7 +25,7 @@ import lint
 import not_run
 
 BASELINE = '5f064bc'
-LAST_LINTED = '65ea6e04'
+LAST_LINTED = '9c32c201'
 # Most of clang-tidy's time goes into system headers, so this many files share one translation unit.
 UNIT_FILES_MAX = 100
 INCLUDE_BLOCK = re.compile(rb'(?m)(?:^#include .*\n)+')
