@@ -626,7 +626,7 @@ class Tables(unittest.TestCase):
     def test_a_lost_healthy_node_is_not_hidden(self):
         self.assertIn('No healthy node exited', report.details(self.result))
         self.result['runs'][0]['lost_in'] = [UPDATES]
-        self.assertIn('10 nodes of muster lost a healthy node during updates', report.details(self.result))
+        self.assertIn('10 nodes (muster) lost a healthy node during updates', report.details(self.result))
 
     def test_only_a_cluster_with_both_back_ends_is_reported(self):
         for uring_nodes, is_mixed in ((3, True), (10, False), (0, False)):

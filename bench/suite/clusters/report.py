@@ -97,7 +97,7 @@ def gossip(result: Result) -> str:
 
 def losses(result: Result) -> str:
     """Names each cluster in which a healthy node exited."""
-    lost = [f"The cluster of {count(run['nodes'])} nodes of {run['system']} lost a healthy node during "
+    lost = [f"The cluster of {count(run['nodes'])} nodes ({run['system']}) lost a healthy node during "
             f"{' and '.join(run['lost_in'])}." for run in result["runs"] if run.get("lost_in")]
     return " ".join(lost) or "No healthy node exited."
 
