@@ -147,7 +147,9 @@ bool Standings::can_receive(NodeId node) const {
 NodeId Standings::receiver_of(Shard shard, std::size_t state_bytes) const {
     std::map<Placement::Health, std::vector<NodeId>> by_health;
     for (const auto& [id, entry] : roster_.entries()) {
-        const Standing* const standing = id != roster_.self() && entry.is_host() ? of(id) : nullptr;
+        // An early host counts too.
+        const bool will_host = id != roster_.self() && entry.profile && entry.profile->is_host;
+        const Standing* const standing = will_host ? of(id) : nullptr;
         if (!standing || standing->is_leaving) continue;
         // A host names its limit only once it is ready.
         if (!standing->is_ready || state_bytes <= standing->offer_limit.bytes)
