@@ -45,6 +45,9 @@ inline constexpr std::size_t paused_keys = 8192;
 inline constexpr std::chrono::milliseconds hail_timeout{500};
 /// Without an acknowledged byte.
 inline constexpr std::chrono::seconds offer_timeout{1};
+/// A leaver that has no host for a state waits this long for a member that may be about to start the group,
+/// or to leave as well.
+inline constexpr std::chrono::seconds successor_wait{3};
 /// A stall of this node counts against a target for two of these at most.
 inline constexpr std::chrono::milliseconds watch_interval{100};
 /// A move that takes longer no longer holds the others back.

@@ -41,7 +41,9 @@ void Departures::on_parked(Shard shard, Instant now) {
     if (!standings_.can_receive(move.target.node) || !holdings_.prepare_move(shard)) return abort(shard);
     const std::size_t state_bytes = holdings_.find(shard)->state.size();
     if (state_bytes > standings_.of(move.target.node)->offer_limit.bytes) {
-        if (const NodeId other = standings_.receiver_of(shard, state_bytes); other != NodeId::None) {
+        if (!unready_until_) unready_until_ = now + limits::successor_wait;
+        const NodeId other = standings_.receiver_of(shard, state_bytes, now < *unready_until_);
+        if (other != NodeId::None) {
             abort(shard);
             start(shard, other, NodeId::None);
             // If it cannot receive yet, the shard comes here again, but only after a hail.

@@ -9,8 +9,6 @@ namespace muster::sharding {
 namespace {
 
 constexpr std::chrono::seconds ping_interval{5};
-/// The last host waits this long for a member that may be about to start the group, or to leave as well.
-constexpr std::chrono::seconds successor_wait{3};
 /// The coordinator meets a new member soon, because one that dies unmet holds up recovery until its removal.
 constexpr std::chrono::milliseconds coordinator_meeting_after{100};
 
@@ -112,7 +110,7 @@ void GroupCore::advance(Instant now) {
     if (remaining() == Remaining::Hosts)
         successor_deadline_.reset();
     else if (!successor_deadline_)
-        successor_deadline_ = now + successor_wait;
+        successor_deadline_ = now + limits::successor_wait;
 }
 
 void GroupCore::coordinate(Instant now) {

@@ -144,7 +144,7 @@ bool Standings::can_receive(NodeId node) const {
     return health_of(node, peers_.at(node)) <= worst;
 }
 
-NodeId Standings::receiver_of(Shard shard, std::size_t state_bytes) const {
+NodeId Standings::receiver_of(Shard shard, std::size_t state_bytes, bool counts_unready) const {
     std::map<Placement::Health, std::vector<NodeId>> by_health;
     for (const auto& [id, entry] : roster_.entries()) {
         // An early host counts too.
@@ -152,7 +152,7 @@ NodeId Standings::receiver_of(Shard shard, std::size_t state_bytes) const {
         const Standing* const standing = will_host ? of(id) : nullptr;
         if (!standing || standing->is_leaving) continue;
         // A host names its limit only once it is ready.
-        if (!standing->is_ready || state_bytes <= standing->offer_limit.bytes)
+        if (standing->is_ready ? state_bytes <= standing->offer_limit.bytes : counts_unready)
             by_health[can_receive(id) ? health_of(id, peers_.at(id)) : Placement::Health::Leaving].push_back(
                 id);
     }

@@ -49,7 +49,7 @@ public:
     bool can_receive(NodeId node) const;
     /// One of the healthiest hosts that stay and may accept a state of this size, or None. One that cannot
     /// receive now is the last choice.
-    NodeId receiver_of(Shard shard, std::size_t state_bytes) const;
+    NodeId receiver_of(Shard shard, std::size_t state_bytes, bool counts_unready) const;
     const std::set<NodeId>& accused() const noexcept { return accused_; }
     /// Null until it is known.
     const Standing* of(NodeId node) const;
