@@ -149,10 +149,10 @@ TEST_F(Postgres, AMissingPermissionIsNamedAndMayBeGrantedLater) {
     EXPECT_THAT(save_now(*store, owner(1), 2, "x"),
                 FailsWith(Errc::permission_denied, "table muster_entities"));
     site.sql("GRANT UPDATE ON muster_entities TO muster");
-    site.sql("REVOKE EXECUTE ON PROCEDURE muster_apply_3 FROM PUBLIC, muster");
-    EXPECT_THAT(save_now(*store, owner(1), 2, "x"), FailsWith(Errc::permission_denied, "muster_apply_3"));
+    site.sql("REVOKE EXECUTE ON PROCEDURE muster_apply_5 FROM PUBLIC, muster");
+    EXPECT_THAT(save_now(*store, owner(1), 2, "x"), FailsWith(Errc::permission_denied, "muster_apply_5"));
     EXPECT_EQ(stored_state(), "kept");
-    site.sql("GRANT EXECUTE ON PROCEDURE muster_apply_3 TO PUBLIC");
+    site.sql("GRANT EXECUTE ON PROCEDURE muster_apply_5 TO PUBLIC");
     EXPECT_THAT(save_now(*store, owner(1), 2, "x"), Succeeds());
 }
 
@@ -165,7 +165,7 @@ TEST_F(Postgres, NeedsThePermissionToCreateOnlyOnFirstUse) {
 }
 
 TEST_F(Postgres, ARunningStoreNoticesANewerSchemaOrALostOne) {
-    site.sql("UPDATE muster_schema SET version = 2; DROP PROCEDURE muster_apply_3");
+    site.sql("UPDATE muster_schema SET version = 2; DROP PROCEDURE muster_apply_5");
     EXPECT_THAT(save_now(*store, owner(1), 2, "x"), FailsWith(Errc::mismatch, "version 2"));
     site.sql("DROP TABLE muster_schema, muster_generations, muster_entities, muster_reminders");
     EXPECT_THAT(load_now(*store, owner(1)), FailsWith(Errc::io, "tables have disappeared"));
@@ -183,9 +183,10 @@ TEST_F(Postgres, AServerWithoutFsyncIsRefusedUnlessTheUrlAllowsIt) {
 TEST_F(Postgres, AMissingProcedureIsCreatedAgain) {
     site.sql("DROP PROCEDURE muster_apply_3");
     EXPECT_EQ(state_of(*site.open(), owner(1)), "1:kept");
-    site.sql("DROP PROCEDURE muster_apply_3");
+    site.sql("DROP PROCEDURE muster_apply_3"); // it is back, for 0.15.0
+    site.sql("DROP PROCEDURE muster_apply_5");
     EXPECT_EQ(state_of(*store, owner(1)), "1:kept");
-    site.sql("DROP PROCEDURE muster_apply_3; REVOKE CREATE ON SCHEMA public FROM muster");
+    site.sql("DROP PROCEDURE muster_apply_3, muster_apply_5; REVOKE CREATE ON SCHEMA public FROM muster");
     EXPECT_THAT(load_now(*store, owner(1)), FailsWith(Errc::permission_denied, "cannot upgrade the schema"));
 }
 

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// muster_apply_3, which runs the calls of a batch. Databases keep the released text of it and
-/// of its functions, so that text never changes.
+/// of its functions, so that text never changes. A node calls only muster_apply_5, which shares most of these
+/// functions. It still creates this procedure, because 0.15.0 requires it.
 ///
 /// No plan rests on statistics or on the predicate of an index. Sequential scans and sorts are disabled, and
 /// each lookup in a table with several indexes asks for an order that only one of them has. That is why a
@@ -81,7 +82,5 @@ BEGIN
 END
 $$;
 )sql";
-
-inline constexpr const char* postgres_apply_3 = "CALL muster_apply_3($1, $2, $3, $4, $5, NULL, NULL, NULL)";
 
 } // namespace muster::store
