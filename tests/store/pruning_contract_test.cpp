@@ -55,6 +55,23 @@ TEST_P(PruningContract, OnlyRowsOfTheTypeThatHoldNothingAreListed) {
     EXPECT_EQ(unused_rows(store).scan.next, std::nullopt);
 }
 
+TEST_P(PruningContract, APageAlsoHasTheUnusedRowsOfTheOtherTypesOfTheDataCenter) {
+    const auto claim = [](const char* data_center, const char* type, const char* key) {
+        return KeyClaim{std::make_shared<const StoreScope>(StoreScope{"shop", data_center, type}), key,
+                        owner(1).fence};
+    };
+    for (const KeyClaim& one : {claim("eu", "orders", "read"), claim("eu", "orders", "reminded"),
+                                claim("us", "orders", "far"), claim("eu", "muster.lives", "orders")})
+        load_now(store, one).value();
+    remind(store, claim("eu", "orders", "reminded"), "r", 1, 10).value();
+    erase_key("reminded");
+
+    const auto others = unused_rows(store).other_types.value();
+    ASSERT_EQ(others.size(), 1U);
+    EXPECT_THAT(others.at("orders"), testing::ElementsAre(testing::Field(&UnusedRow::key, "read")));
+    EXPECT_EQ(unused(), "reminded:3 ");
+}
+
 TEST_P(PruningContract, APrunedKeyRefusesTheLateClaimsOfItsOwnAndOfFormerOwners) {
     const std::string key{"\0\xff'{}", 5};
     erase_key(key);
@@ -106,17 +123,18 @@ TEST_P(PruningContract, AFloorNeverFallsAndACallWithoutRowsReadsIt) {
 }
 
 TEST_P(PruningContract, PagesHaveEachUnusedRowOnce) {
-    constexpr std::size_t keys = scanned_rows_max + 50;
+    constexpr std::size_t keys = listed_rows_max + 50;
     claim_keys(store, 1, keys);
     const UnusedRowPage first = unused_rows(store);
     Later<UnusedRowPage> later;
-    store.list_unused_rows(accounts(), first.scan.next.value(), later.done());
+    const auto other_client = site->open();
+    other_client->list_unused_rows(accounts(), first.scan.next.value(), later.done());
     const UnusedRowPage second = later.get().value();
     std::set<std::string> listed;
     for (const UnusedRowPage* page : {&first, &second})
         for (const UnusedRow& row : page->rows) EXPECT_TRUE(listed.insert(row.key).second);
     EXPECT_EQ(listed.size(), keys);
-    EXPECT_EQ(first.scan.rows_read, scanned_rows_max);
+    EXPECT_EQ(first.scan.rows_read, listed_rows_max);
     EXPECT_EQ(second.scan.next, std::nullopt);
     EXPECT_EQ(second.scan.server, first.scan.server);
 }

@@ -108,10 +108,14 @@ ScanProgress scan_progress(const Request& request, std::span<Row> rows) {
 
 UnusedRowPage unused_row_page(const Request& request, std::span<Row> rows) {
     UnusedRowPage page{.scan = scan_progress(request, rows)};
-    for (Row& row : rows)
-        if (row.number >= 0)
-            page.rows.push_back(
-                {std::move(row.name), fence_of_bytes(row.value.value_or("")), as_count(row.number)});
+    auto& other_types = page.other_types.emplace();
+    for (const Row& row : rows) {
+        if (row.number < 0) continue;
+        const std::string type = row.name.substr(0, as_count(row.time));
+        (type == request.claim.scope->type ? page.rows : other_types[type])
+            .push_back(
+                {row.name.substr(type.size()), fence_of_bytes(row.value.value_or("")), as_count(row.number)});
+    }
     return page;
 }
 

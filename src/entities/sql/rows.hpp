@@ -24,7 +24,7 @@ namespace muster::store {
 /// |                |              | sequence                        | due          | name        | message |
 /// |                | next page    | -1                              | wake_at      | name        | key     |
 /// | ListOverdue    | per type     |                                 | wake_at      | type        |         |
-/// | ListUnused     | per row      | version                         |              | key         | fence   |
+/// | ListUnused     | per row      | version                         | type's bytes | type, key   | fence   |
 /// | ListSenders    | per sender   |                                 |              | sender      |         |
 /// | either scan    | once         | -1                              | rows read    | server      |         |
 /// |                | its last row | -2                              | column       | its bytes   |         |

@@ -30,17 +30,20 @@ std::vector<Row> scan_sqlite_table(const SqliteStatements& sql, const char* sele
 std::vector<Row> list_sqlite_unused(const SqliteStatements& sql) {
     constexpr const char* select = R"(
         SELECT key, type, data_center, cluster, NULL, version, fence, CASE
-            WHEN (cluster, data_center, type) = (?1, ?2, ?3) AND length(state) IS NULL
+            WHEN (cluster, data_center) = (?1, ?2) AND length(state) IS NULL
+                AND substr(type, 1, 7) IS NOT CAST('muster.' AS BLOB)
             THEN NOT EXISTS (SELECT 1 FROM muster_reminders
-                             WHERE (cluster, data_center, type, key) = (?1, ?2, ?3, e.key))
+                             WHERE (cluster, data_center, type, key) = (?1, ?2, e.type, e.key))
                 AND NOT EXISTS (SELECT 1 FROM muster_replies
-                                WHERE (cluster, data_center, type, key) = (?1, ?2, ?3, e.key)) END
+                                WHERE (cluster, data_center, type, key) = (?1, ?2, e.type, e.key)) END
         FROM muster_entities e WHERE (key, type, data_center, cluster) > (?11, ?12, ?13, ?14)
         ORDER BY key, type, data_center, cluster LIMIT ?6)";
     std::vector<Row> rows;
     const std::vector<Row> progress = scan_sqlite_table(sql, select, [&](const SqliteQuery& found) {
-        if (found.number(7) != 0)
-            rows.push_back(sql.row(found.number(5), 0, found.bytes(0).value_or(""), found.bytes(6)));
+        if (found.number(7) == 0) return;
+        const std::string type = found.bytes(1).value_or("");
+        rows.push_back(
+            sql.row(found.number(5), std::ssize(type), type + found.bytes(0).value_or(""), found.bytes(6)));
     });
     rows.insert(rows.end(), progress.begin(), progress.end());
     return rows;

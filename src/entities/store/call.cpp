@@ -158,7 +158,7 @@ Request scan_request(Kind kind, std::shared_ptr<const StoreScope> scope, std::st
             part = cursor.substr(0, bytes);
             cursor.remove_prefix(bytes);
         }
-    request.number = scanned_rows_max;
+    request.number = kind == Kind::ListUnused ? listed_rows_max : scanned_rows_max;
     return request;
 }
 

@@ -34,8 +34,10 @@ inline constexpr std::size_t upcoming_bytes_max = std::size_t{4} << 20;
 inline constexpr std::size_t overdue_replies_max = 1000; ///< that list_overdue_types() passes per type
 /// The rows of all types that one count_state_shapes() reads, so that entities wait for it only briefly.
 inline constexpr std::size_t shape_scan_max = 10'000;
-/// The same for one page of list_unused_rows() or list_waiting_senders().
+/// The same for one page of list_waiting_senders().
 inline constexpr std::size_t scanned_rows_max = 10'000;
+/// And for one of list_unused_rows(), whose slow scan must not come in bursts.
+inline constexpr std::size_t listed_rows_max = 1000;
 inline constexpr std::size_t pruned_rows_max = 1000; ///< of one prune_rows()
 
 /// The procedures in PostgreSQL know the kinds by their numbers. A commit of turns is a Save, an Erase or a

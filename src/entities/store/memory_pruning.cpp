@@ -10,17 +10,29 @@ bool MemoryTables::is_unused(const Entity& entity) noexcept {
     return entity.fence && !entity.stored.state && entity.reminders.empty() && entity.archive.empty();
 }
 
+/// It goes by type and key.
 UnusedRowPage MemoryTables::list_unused(const Request& request) {
-    const StoreScope& scope = *request.claim.scope;
+    const StoreScope& asked = *request.claim.scope;
     const auto& after = std::get<ScanPosition>(request.details);
-    const auto& all = scopes_[scope].entities;
     UnusedRowPage page{.scan = {.server = server()}};
-    for (auto at = after == ScanPosition{} ? all.begin() : all.upper_bound(after[0]); at != all.end(); ++at) {
-        const auto& [key, entity] = *at;
-        if (is_unused(entity)) page.rows.push_back({key, entity.fence.value(), entity.stored.version});
-        if (++page.scan.rows_read < request.number) continue;
-        page.scan.next = scan_cursor({key, scope.type, scope.data_center, scope.cluster, {}});
-        break;
+    auto& other_types = page.other_types.emplace();
+    for (auto rows = scopes_.lower_bound({asked.cluster, asked.data_center, after[1]});
+         rows != scopes_.end() && rows->first.cluster == asked.cluster &&
+         rows->first.data_center == asked.data_center;
+         ++rows) {
+        const std::string& type = rows->first.type;
+        if (type.starts_with("muster.")) continue;
+        const auto& all = rows->second.entities;
+        const bool resumes = after != ScanPosition{} && type == after[1];
+        for (auto at = resumes ? all.upper_bound(after[0]) : all.begin(); at != all.end(); ++at) {
+            const auto& [key, entity] = *at;
+            if (is_unused(entity))
+                (type == asked.type ? page.rows : other_types[type])
+                    .push_back({key, entity.fence.value(), entity.stored.version});
+            if (++page.scan.rows_read < request.number) continue;
+            page.scan.next = scan_cursor({key, type, asked.data_center, asked.cluster, {}});
+            return page;
+        }
     }
     return page;
 }

@@ -43,6 +43,7 @@ inline constexpr std::string_view busy_manifest = "busy";
 inline constexpr std::string_view relay_manifest = "relay";
 inline constexpr std::string_view census_manifest = "census";
 inline constexpr std::string_view pulse_manifest = "pulse";
+inline constexpr std::string_view erased_manifest = "erased";
 inline constexpr std::string_view shapes_changed_manifest = "shapes changed";
 
 inline constexpr std::string_view reply_manifest = "reply";
@@ -261,18 +262,20 @@ struct WakeReply {
 struct Pulse {
     std::int64_t wall_ms = 0;
     bool is_reply = false;
-    bool has_polled = false;       ///< just now, with success
-    bool hears_half = false;       ///< PollDuty::hears_half()
-    std::uint64_t generation = 0;  ///< Generation::newest()
-    std::uint32_t reconnects = 0;  ///< Storage::reconnects()
-    std::uint64_t clock_round = 0; ///< of MajorityClock, or 0; a reply repeats it
-    bool prunes = false;           ///< its entities stay correct if unused rows are deleted; 0.14.0 omits it
+    bool has_polled = false;        ///< just now, with success
+    bool hears_half = false;        ///< PollDuty::hears_half()
+    std::uint64_t generation = 0;   ///< Generation::newest()
+    std::uint32_t reconnects = 0;   ///< Storage::reconnects()
+    std::uint64_t clock_round = 0;  ///< of MajorityClock, or 0; a reply repeats it
+    bool prunes = false;            ///< always sent as true, since a poller of 0.15.0 waits for it
+    bool takes_erased_rows = false; ///< 0.15.0 omits it
 
     template <class Archive>
     void serialize(Archive& archive, unsigned format) {
         serialize_fields(archive, wall_ms, is_reply, has_polled, hears_half, generation, reconnects,
                          clock_round);
         if (format >= 3) serialize_fields(archive, prunes);
+        if (format >= 4) serialize_fields(archive, takes_erased_rows);
     }
 };
 
@@ -284,6 +287,11 @@ struct ListedRow {
     std::uint64_t activation = 0;
     std::uint64_t version = 0;
     MUSTER_RECORD_FIELDS(key, generation, token.epoch, token.counter, activation, version)
+};
+/// The rows of the keys that a host has just erased, for the poller.
+struct ErasedRows {
+    std::vector<ListedRow> rows{};
+    MUSTER_RECORD_FIELDS(rows)
 };
 /// Unused rows of one shard, from which no send waits.
 struct PruneRequest {
@@ -402,4 +410,4 @@ BOOST_CLASS_VERSION(muster::sharding::ShapeRecord, 1)
 // The previous release reads the later fields of these three only if their numbers announce them.
 BOOST_CLASS_VERSION(muster::sharding::Wake, 2)
 BOOST_CLASS_VERSION(muster::sharding::WakeReply, 1)
-BOOST_CLASS_VERSION(muster::sharding::Pulse, 3)
+BOOST_CLASS_VERSION(muster::sharding::Pulse, 4)

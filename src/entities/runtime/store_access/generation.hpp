@@ -51,6 +51,9 @@ public:
     void write_last_record(UniqueFunction<void()> done);
     /// On the node's loop: the highest number that this host has read.
     std::uint64_t newest() const noexcept { return newest_; }
+    /// On the node's loop: the version of the row at that read, and whether that number is another cluster's.
+    std::uint64_t last_beat() const noexcept { return seen_version_; }
+    bool is_outranked() const noexcept { return is_outranked_; }
     /// On the node's loop, with newest() of the beating host. While they agree, watch() reads nothing.
     void compare(std::uint64_t theirs, Instant now) noexcept;
     const KeyClaim& row() const noexcept { return row_; }

@@ -17,7 +17,7 @@ public:
     /// Of the last write that was attempted.
     std::uint64_t version() const noexcept { return version_; }
     const KeyFence& fence() const noexcept { return fence_; }
-    /// Removes the row of a passivated entity that was never written.
+    /// Removes the row of a passivated entity that was never written, and reports that of an erased one.
     void release_if_unused() const;
 
     /// The load has not succeeded in time, or a later call has not reached the store.
@@ -90,6 +90,7 @@ private:
     std::uint32_t doubts_ = 0;
     std::uint32_t findings_ = 0;
     bool is_unavailable_ = true;
+    bool has_state_ = false; ///< if the last write that was attempted has succeeded
 };
 
 } // namespace muster::sharding

@@ -13,6 +13,8 @@ namespace muster::sharding {
 /// Logs why the store has refused a scan or a deletion. The poll reports a store that is only away or busy.
 void report_failed_pruning(const NodeInternals& node, const std::string& type, const Error& why);
 
+ListedRow listed_row(UnusedRow row);
+
 /// For the shards of one loop, on its thread.
 class RowPruner {
 public:

@@ -3,26 +3,27 @@
 
 #include "entities/runtime/common/callback_asker.hpp"
 #include "entities/runtime/common/sender_name.hpp"
+#include "entities/shards/activity/type_meter.hpp"
 #include "entities/store/call.hpp"
 #include "row_pruner.hpp"
 #include <algorithm>
+#include <fmt/format.h>
 
 namespace muster::sharding {
 namespace {
 
-// A round stops listing at either limit, and the next one goes on from there.
+// At either limit the lap waits for the next round, and erased rows are left to a later lap.
 constexpr std::size_t round_rows_max = 100'000;
 constexpr std::size_t round_key_bytes_max = std::size_t{16} << 20;
 constexpr std::size_t offer_key_bytes_max = std::size_t{64} << 10;
 constexpr std::chrono::seconds offer_timeout{10};
-/// A database reads a row in about 2 microseconds, so a sweep takes far less than 1 % of its time.
-constexpr std::chrono::milliseconds pause_per_scanned_row{1};
+/// A database reads a row in about 2 microseconds, so the scan takes far less than 1 % of its time.
+constexpr std::chrono::milliseconds pause_per_scanned_send{1};
 constexpr std::chrono::seconds pause_between_rounds{5};
 /// After a round that has deleted so many rows, the next one makes no pause.
 constexpr std::uint64_t backlog_rows_min = 1000;
 
-/// A key of the shard that no entity has. The shard may move to a host of 0.14.0 while an offer is under way.
-/// That host rejects the offer, but would crash if its key belonged to another shard.
+/// A key of the shard that no entity has.
 std::string key_of_offers(Shard shard, std::size_t shard_count) {
     for (std::uint64_t number = 0;; ++number)
         if (std::string key = std::string{prune_manifest} + ' ' + std::to_string(number);
@@ -32,149 +33,177 @@ std::string key_of_offers(Shard shard, std::size_t shard_count) {
 
 } // namespace
 
-template <class Page>
-EntityStore::Done<Page> RowSweeper::then_take_page() {
-    return [node = group_->node(), weak = weak_from_this()](result<Page> page) {
-        node.post([weak, page = std::move(page)]() mutable {
-            const auto self = weak.lock();
-            if (!self) return;
-            self->is_waiting_ = false;
-            if (!page)
-                report_failed_pruning(self->group_->node(), self->group_->options().name, page.error());
-            if (!page || !self->note_progress(page->scan)) return self->abandon_round();
-            self->take(*std::move(page));
-        });
-    };
+std::shared_ptr<RowSweeper> RowSweeper::of(const NodeInternals& node, const EntityStore* store) {
+    return node.shared<RowSweeper>(fmt::format("row sweeper {}", fmt::ptr(store)),
+                                   [&node] { return std::make_shared<RowSweeper>(node); });
 }
 
-void RowSweeper::on_pulse(const UniqueAddress& from, const Pulse& pulse) {
-    if (!pulse.prunes || !pruning_hosts_.insert(id_of(from)).second) return;
-    std::set<NodeId> current;
-    for (const UniqueAddress& host : group_->core()->hosts())
-        if (pruning_hosts_.contains(id_of(host))) current.insert(id_of(host));
-    pruning_hosts_ = std::move(current);
-}
-
-/// A leaving host counts too, since it may still run entities.
-bool RowSweeper::do_all_hosts_prune() {
-    const NodeId self = id_of(group_->node().snapshot().self());
-    return std::ranges::all_of(group_->core()->hosts(), [&](const UniqueAddress& host) {
-        return id_of(host) == self || pruning_hosts_.contains(id_of(host));
-    });
-}
-
-void RowSweeper::tick(Instant now, bool is_on_duty) {
-    may_sweep_ = is_on_duty && do_all_hosts_prune();
-    if (is_waiting_) return;
-    if (!may_sweep_) return round_.reset();
-    if (now >= next_page_at_) read_page();
-}
-
-// --- the scans
-
-void RowSweeper::read_page() {
-    const auto store = storage_->store();
-    if (!store) return;
-    if (!round_) round_ = Round{.from = next_round_from_};
-    is_waiting_ = true;
-    if (round_->stage == Round::Stage::ListsRows)
-        store->list_unused_rows(storage_->scope(), round_->from, then_take_page<UnusedRowPage>());
+void RowSweeper::tick(const std::shared_ptr<const SweptType>& type, bool is_on_duty) {
+    const std::string& name = type->storage->scope()->type;
+    if (is_on_duty)
+        types_[name] = type;
     else
-        store->list_waiting_senders(storage_->scope(), round_->from, then_take_page<WaitingSenderPage>());
+        types_.erase(name);
+    advance();
 }
 
-/// A failover can bring back a send that the former server had seen consumed.
-bool RowSweeper::note_progress(const ScanProgress& scan) {
-    if (round_->server.value_or(scan.server) != scan.server) return false;
-    round_->server = scan.server;
-    round_->from = scan.next.value_or("");
-    next_page_at_ = time_of(group_->node());
-    if (!is_first_lap_ && !has_backlog_)
-        next_page_at_ += pause_per_scanned_row * static_cast<std::int64_t>(scan.rows_read);
-    return true;
+std::shared_ptr<const SweptType> RowSweeper::find(const std::string& type) const {
+    const auto found = types_.find(type);
+    auto alive = found == types_.end() ? nullptr : found->second.lock();
+    return alive && alive->storage->store() && alive->group->core() ? alive : nullptr;
 }
 
-void RowSweeper::take(UnusedRowPage page) {
-    Round& round = *round_;
-    for (UnusedRow& row : page.rows) {
-        round.key_bytes += row.key.size();
-        round.silent_senders.insert(sender_name(group_->options().name, row.key));
-        round.rows[static_cast<Shard>(shard_of_key(row.key, group_->options().count))].push_back(
-            std::move(row));
-    }
-    if (page.scan.next && round.silent_senders.size() < round_rows_max &&
-        round.key_bytes < round_key_bytes_max)
+std::shared_ptr<const SweptType> RowSweeper::find_from(const std::string& name) const {
+    for (auto at = types_.lower_bound(name); at != types_.end(); ++at)
+        if (auto type = find(at->first)) return type;
+    return name.empty() ? nullptr : find_from({});
+}
+
+void RowSweeper::advance() {
+    const auto type = find_from(lap_type_);
+    if (!type) {
+        next_round_ = {};
+        if (!is_waiting_) round_.reset();
         return;
+    }
+    const Instant now = time_of(node_);
+    if (lap_->is_due(now) && !is_full())
+        lap_->read_page(type->storage,
+                        [weak = weak_from_this(), name = type->storage->scope()->type](UnusedRowPage page) {
+                            if (const auto self = weak.lock()) self->take(name, std::move(page));
+                        });
 
-    round.listed_to = std::move(page.scan.next);
-    round.from.clear();
-    round.stage = Round::Stage::ScansSends;
-    if (round.rows.empty()) end_round();
+    if (is_waiting_ || now < next_step_at_) return;
+    if (!round_ && !next_round_.rows.empty() && (next_round_.has_erased_rows || now >= next_idle_round_at_))
+        round_ = std::exchange(next_round_, {});
+    if (round_) scan_sends(*type->storage);
+}
+
+// --- the rows of the next round
+
+bool RowSweeper::is_full() const noexcept {
+    return next_round_.silent_senders.size() >= round_rows_max ||
+           next_round_.key_bytes >= round_key_bytes_max;
+}
+
+void RowSweeper::add(const std::string& type, ListedRow row, bool is_from_lap) {
+    const auto swept = find(type);
+    if (!swept || swept->earlier_clusters->may_run(row.generation)) return;
+    if (next_round_.silent_senders.insert(sender_name(type, row.key)).second)
+        next_round_.key_bytes += row.key.size();
+    next_round_.has_erased_rows = next_round_.has_erased_rows || !is_from_lap;
+    const auto shard = static_cast<Shard>(shard_of_key(row.key, swept->group->options().count));
+    ListedRow& place = next_round_.rows[{type, shard, is_from_lap}][row.key];
+    place = std::move(row);
+}
+
+void RowSweeper::add_erased(const std::string& type, std::vector<ListedRow> rows) {
+    for (ListedRow& row : rows)
+        if (!is_full()) add(type, std::move(row), false);
+}
+
+void RowSweeper::take(const std::string& type, UnusedRowPage page) {
+    // The types take turns if the store lists only one at a time.
+    lap_type_ = page.other_types ? std::string{} : type + '\0';
+    // A version that a former server has shown may have been lost, and then be committed anew.
+    if (next_round_.server.value_or(page.scan.server) != page.scan.server) next_round_ = {};
+    auto by_type = std::move(page.other_types).value_or(UnusedRowPage::RowsByType{});
+    by_type[type] = std::move(page.rows);
+    for (auto& [name, rows] : by_type)
+        for (UnusedRow& row : rows) add(name, listed_row(std::move(row)), true);
+    if (!next_round_.rows.empty()) next_round_.server = std::move(page.scan.server);
+    advance();
+}
+
+// --- the scan of the sends
+
+void RowSweeper::scan_sends(const Storage& storage) {
+    const auto store = storage.store();
+    if (!store) return;
+    is_waiting_ = true;
+    store->list_waiting_senders(
+        storage.scope(), round_->sends_from,
+        [node = node_, weak = weak_from_this(), scope = storage.scope()](result<WaitingSenderPage> page) {
+            node.post([weak, scope, page = std::move(page)] {
+                const auto self = weak.lock();
+                if (!self) return;
+                self->is_waiting_ = false;
+                if (page) return self->take(*page);
+                report_failed_pruning(self->node_, scope->type, page.error());
+                self->end_round();
+            });
+        });
 }
 
 void RowSweeper::take(const WaitingSenderPage& page) {
+    // A failover can bring back a send that the former server had seen consumed.
+    if (round_->server.value_or(page.scan.server) != page.scan.server) return end_round();
+    round_->server = page.scan.server;
+    round_->scanned_sends += page.scan.rows_read;
     for (const std::string& sender : page.senders) round_->silent_senders.erase(sender);
-    if (page.scan.next) return;
-    round_->stage = Round::Stage::Offers;
-    offer_next();
+    next_step_at_ = time_of(node_);
+    if (!has_backlog_)
+        next_step_at_ += pause_per_scanned_send * static_cast<std::int64_t>(page.scan.rows_read);
+    if (!page.scan.next) return offer_next();
+    round_->sends_from = *page.scan.next;
 }
 
 // --- the offers
 
-PruneRequest RowSweeper::take_request(std::vector<UnusedRow>& rows) {
+PruneRequest RowSweeper::take_request(const SweptType& type, std::map<std::string, ListedRow>& rows) const {
     PruneRequest request{round_->server.value_or("")};
     for (std::size_t bytes = 0;
          !rows.empty() && request.rows.size() < store::pruned_rows_max && bytes < offer_key_bytes_max;
-         rows.pop_back()) {
-        UnusedRow& row = rows.back();
-        if (round_->silent_senders.erase(sender_name(group_->options().name, row.key)) == 0) continue;
+         rows.erase(rows.begin())) {
+        ListedRow& row = rows.begin()->second;
+        if (!round_->silent_senders.contains(sender_name(type.storage->scope()->type, row.key)) ||
+            type.earlier_clusters->may_run(row.generation))
+            continue;
         bytes += row.key.size();
-        request.rows.push_back(
-            {std::move(row.key), row.fence.generation, row.fence.token, row.fence.activation, row.version});
+        request.rows.push_back(std::move(row));
     }
     return request;
 }
 
-/// The rows of an offer that fails are found again in the next lap.
 void RowSweeper::offer_next() {
-    if (!may_sweep_ || !group_->core() || !do_all_hosts_prune()) return abandon_round();
-    const auto on_reply = [](RowSweeper& self, const result<Answer>& answer) {
-        self.is_waiting_ = false;
-        if (answer)
-            if (const auto reply = decode_record<PruneReply>(answer->payload.text()))
-                self.round_->deleted_rows += reply->deleted_rows;
-        self.offer_next();
-    };
     while (!round_->rows.empty()) {
         const auto first = round_->rows.begin();
-        const Shard shard = first->first;
-        const PruneRequest request = take_request(first->second);
-        if (first->second.empty()) round_->rows.erase(first);
-        if (request.rows.empty() || !group_->core()->owner(shard)) continue;
+        const Batch batch = first->first;
+        const auto type = find(batch.type);
+        const PruneRequest request = type ? take_request(*type, first->second) : PruneRequest{};
+        if (!type || first->second.empty()) round_->rows.erase(first);
+        if (request.rows.empty() || !type->group->core()->owner(batch.shard)) continue;
 
+        const auto on_reply = [is_from_lap = batch.is_from_lap, offered = request.rows.size()](
+                                  RowSweeper& self, const result<Answer>& answer) {
+            self.is_waiting_ = false;
+            if (answer)
+                if (const auto reply = decode_record<PruneReply>(answer->payload.text())) {
+                    const auto deleted = std::min<std::uint64_t>(reply->deleted_rows, offered);
+                    self.round_->deleted_rows += deleted;
+                    if (is_from_lap) self.lap_->note_deleted(deleted);
+                }
+            self.offer_next();
+        };
         is_waiting_ = true;
         const std::string payload = encode_record(request);
-        return group_->router().ask(shard, key_of_offers(shard, group_->options().count),
-                                    {.manifest = prune_manifest, .payload = payload_of(payload)},
-                                    offer_timeout,
-                                    node_loop_asker(group_->node(), weak_from_this(), on_reply));
+        return type->group->router().ask(batch.shard,
+                                         key_of_offers(batch.shard, type->group->options().count),
+                                         {.manifest = prune_manifest, .payload = payload_of(payload)},
+                                         offer_timeout, node_loop_asker(node_, weak_from_this(), on_reply));
     }
     end_round();
 }
 
+/// Each lap finds the rows that must stay again, so a round that has deleted nothing is paced as a lap is.
 void RowSweeper::end_round() {
-    is_first_lap_ = is_first_lap_ && round_->listed_to;
+    const Instant now = time_of(node_);
     has_backlog_ = round_->deleted_rows >= backlog_rows_min;
-    next_round_from_ = round_->listed_to.value_or("");
+    next_step_at_ = has_backlog_ ? now : std::max<Instant>(next_step_at_, now + pause_between_rounds);
+    next_idle_round_at_ = now;
+    if (round_->deleted_rows == 0)
+        next_idle_round_at_ += idle_pause_per_row * static_cast<std::int64_t>(round_->scanned_sends);
     round_.reset();
-    const Instant now = time_of(group_->node());
-    next_page_at_ = has_backlog_ ? now : std::max<Instant>(next_page_at_, now + pause_between_rounds);
-}
-
-/// The next round begins where this one has.
-void RowSweeper::abandon_round() {
-    round_.reset();
-    next_page_at_ = time_of(group_->node()) + pause_between_rounds;
 }
 
 } // namespace muster::sharding

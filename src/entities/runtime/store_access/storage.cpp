@@ -2,9 +2,14 @@
 #include "storage.hpp"
 
 #include "entities/shards/activity/type_meter.hpp"
+#include <iterator>
 
 namespace muster::sharding {
 namespace {
+
+/// The poller takes them twice a second.
+constexpr std::size_t erased_rows_max = 10'000;
+constexpr std::size_t erased_bytes_per_tell = std::size_t{64} << 10;
 
 std::shared_ptr<const StoreScope> scope_of(const NodeInternals& node, std::string type) {
     const auto state = node.snapshot().state;
@@ -33,6 +38,21 @@ TimeBounds Storage::time_bounds(Now now) const {
     const auto open = store();
     const std::optional<WallTime> of_database = open ? open->database_clock() : std::nullopt;
     return bounds_of(now.wall, of_database ? of_database : hosts_clock_.read(now.monotonic));
+}
+
+void Storage::note_erased(UnusedRow row) {
+    const std::scoped_lock lock{mutex_};
+    if (erased_.size() < erased_rows_max) erased_.push_back(std::move(row));
+}
+
+std::vector<UnusedRow> Storage::take_erased() {
+    const std::scoped_lock lock{mutex_};
+    auto end = erased_.begin();
+    for (std::size_t bytes = 0; end != erased_.end() && bytes < erased_bytes_per_tell; ++end)
+        bytes += sizeof(KeyFence) + end->key.size();
+    std::vector<UnusedRow> rows{std::make_move_iterator(erased_.begin()), std::make_move_iterator(end)};
+    erased_.erase(erased_.begin(), end);
+    return rows;
 }
 
 void Storage::stop() {

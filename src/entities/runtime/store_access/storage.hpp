@@ -45,6 +45,11 @@ public:
     bool take_success() noexcept { return has_success_.exchange(false); }
     bool take_failure() noexcept { return has_failure_.exchange(false); }
 
+    /// A key has ended with this row, which has no state. If too many wait, it is left to a RowLap.
+    void note_erased(UnusedRow row);
+    /// Some of those, as many as fit into one tell.
+    std::vector<UnusedRow> take_erased();
+
     /// For a call that begins now.
     template <class T>
     EntityStore::Done<T> metered(UniqueFunction<void(result<T>)> done, bool is_timed = true) const {
@@ -83,6 +88,7 @@ private:
     std::atomic<bool> has_failure_{false};
     mutable std::mutex mutex_;
     std::shared_ptr<EntityStore> store_;
+    std::vector<UnusedRow> erased_;
     std::shared_ptr<muster::store::StoreMeter> meter_; ///< null if the store measures itself
 };
 

@@ -2,6 +2,7 @@
 #include "store_poller.hpp"
 
 #include "entities/runtime/common/back_off.hpp"
+#include "row_pruner.hpp"
 #include <fmt/format.h>
 #include <muster/net/runtime.hpp>
 
@@ -61,7 +62,7 @@ void StorePoller::tick() {
     const Now own = clocks();
     if (takes_part()) update_peers();
     advance_majority_clock(own);
-    if (!takes_part()) return;
+    if (!takes_part()) return sweeper_->tick(swept_, false);
 
     const Instant now = own.monotonic;
     const bool has_lease = group_->hosting().has_lease();
@@ -74,7 +75,7 @@ void StorePoller::tick() {
     check_health(now);
     look_for_stranded_types(now);
     fetch(0);
-    sweeper_->tick(now, duty_.is_on_duty());
+    sweep();
 }
 
 void StorePoller::on_exiting(UniqueFunction<void()> done) {
@@ -100,6 +101,7 @@ void StorePoller::send(std::span<const UniqueAddress> hosts, Pulse pulse) const 
     pulse.wall_ms = clocks().wall.ms;
     pulse.reconnects = storage_->reconnects();
     pulse.prunes = true;
+    pulse.takes_erased_rows = duty_.is_on_duty();
     const std::string payload = encode_record(pulse);
     for (const UniqueAddress& host : hosts)
         group_->node().tell(host.address(), {.target_path = control_path_,
@@ -115,12 +117,12 @@ void StorePoller::on_pulse(const UniqueAddress& from, const Pulse& pulse) {
     if (!takes_part()) return;
     if (peers_.empty()) update_peers();
     duty_.on_pulse(id_of(from), pulse, now);
-    sweeper_->on_pulse(from, pulse);
     // A peer that starts a round doubts its own clock, which is no reason to doubt this host's clock.
     if (pulse.is_reply || pulse.clock_round == 0)
         storage_->majority_clock().on_clock(id_of(from), {pulse.wall_ms}, pulse.clock_round, own);
     advance_majority_clock(own);
     if (!pulse.has_polled) return;
+    if (pulse.takes_erased_rows && pulse.hears_half && !duty_.is_on_duty()) send_erased(from);
     health_.on_witness(now);
     generation_->compare(pulse.generation, now);
     // An idle store learns only from a call that its server is gone.
@@ -154,6 +156,37 @@ void StorePoller::compare_clocks(Now now) {
                     store && store->database_clock() ? "the database" : "the other hosts");
     group_->node().log(LogLevel::Warning, "sharding.clock.disagrees",
                        {{"name", group_->options().name}, {"error", error}});
+}
+
+// --- pruning
+
+void StorePoller::sweep() {
+    swept_->earlier_clusters->tick(duty_.is_on_duty());
+    const bool sweeps = duty_.is_on_duty() && generation_->last_known() != 0;
+    if (sweeps)
+        for (ErasedRows erased = take_erased(); !erased.rows.empty(); erased = take_erased())
+            on_erased(std::move(erased));
+    sweeper_->tick(swept_, sweeps);
+}
+
+ErasedRows StorePoller::take_erased() {
+    ErasedRows erased;
+    for (UnusedRow& row : storage_->take_erased()) erased.rows.push_back(listed_row(std::move(row)));
+    return erased;
+}
+
+/// The poller collects them, so that only one host scans the sends. A lap finds the rows of a lost tell.
+void StorePoller::send_erased(const UniqueAddress& poller) {
+    for (ErasedRows erased = take_erased(); !erased.rows.empty(); erased = take_erased()) {
+        const std::string payload = encode_record(erased);
+        group_->node().tell(
+            poller.address(),
+            {.target_path = control_path_, .manifest = erased_manifest, .payload = payload_of(payload)});
+    }
+}
+
+void StorePoller::on_erased(ErasedRows erased) {
+    sweeper_->add_erased(storage_->scope()->type, std::move(erased.rows));
 }
 
 // --- reminders

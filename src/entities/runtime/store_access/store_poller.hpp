@@ -2,7 +2,7 @@
 #pragma once
 /// StorePoller does the periodic work of a host of a stored type. A store notifies nobody, so the poller
 /// fetches the due rows and wakes their keys. The poller also does the I/O of PollDuty, MajorityClock and
-/// StoreHealth, and drives Generation::watch() and the RowSweeper.
+/// StoreHealth, and drives Generation::watch(), EarlierClusters and the RowSweeper.
 #include "generation.hpp"
 #include "poll_duty.hpp"
 #include "row_sweeper.hpp"
@@ -22,6 +22,7 @@ public:
     /// Any thread; once.
     void start();
     void on_pulse(const UniqueAddress& from, const Pulse& pulse);
+    void on_erased(ErasedRows erased);
     /// The task of the shutdown phase cluster-exiting.
     void on_exiting(UniqueFunction<void()> done);
 
@@ -35,6 +36,9 @@ private:
     void tick();
     void update_peers();
     void send(std::span<const UniqueAddress> hosts, Pulse pulse) const;
+    void sweep();
+    ErasedRows take_erased();
+    void send_erased(const UniqueAddress& poller);
     void fetch(std::size_t room_min);
     void on_fetched(result<std::vector<DueRowName>> rows, std::size_t count_max, AgreedTime time);
     void look_for_stranded_types(Instant now);
@@ -48,7 +52,9 @@ private:
     const std::shared_ptr<Generation> generation_;
     const std::string control_path_;
     std::shared_ptr<WakeWindow> window_;
-    const std::shared_ptr<RowSweeper> sweeper_ = std::make_shared<RowSweeper>(group_, storage_);
+    const std::shared_ptr<const SweptType> swept_ = std::make_shared<const SweptType>(SweptType{
+        group_, storage_, std::make_shared<EarlierClusters>(group_->node(), storage_, generation_)});
+    const std::shared_ptr<RowSweeper> sweeper_ = RowSweeper::of(group_->node(), storage_->store().get());
     std::vector<UniqueAddress> peers_;
     std::optional<std::uint64_t> peers_version_;
     PollDuty duty_;

@@ -24,9 +24,12 @@ public:
     using Rows = std::vector<StoredReminder>;
 
     const Counts& of(const std::string& key) const { return (*counts_)[key]; }
+    /// By the pages of both scans.
+    std::uint64_t scanned_rows() const { return *scanned_rows_; }
     void reset() { counts_->clear(); }
 
     bool hides_reconnects = false; ///< as a pooler may
+    bool lists_one_type = false;   ///< as a user's store may
     std::function<WallTime()> clock;
 
     void generation(std::string cluster, std::string identity, Done<std::uint64_t> done) override {
@@ -63,11 +66,17 @@ public:
     }
     void list_unused_rows(std::shared_ptr<const StoreScope> scope, std::string from,
                           Done<UnusedRowPage> done) override {
-        store_.list_unused_rows(std::move(scope), std::move(from), std::move(done));
+        auto narrow = [is_narrow = lists_one_type,
+                       done = std::move(done)](result<UnusedRowPage> page) mutable {
+            if (page && is_narrow) page->other_types.reset();
+            done(std::move(page));
+        };
+        store_.list_unused_rows(std::move(scope), std::move(from),
+                                scanning<UnusedRowPage>(std::move(narrow)));
     }
     void list_waiting_senders(std::shared_ptr<const StoreScope> scope, std::string from,
                               Done<WaitingSenderPage> done) override {
-        store_.list_waiting_senders(std::move(scope), std::move(from), std::move(done));
+        store_.list_waiting_senders(std::move(scope), std::move(from), scanning(std::move(done)));
     }
     void prune_rows(std::shared_ptr<const StoreScope> scope, PruneQuery query,
                     Done<PruneOutcome> done) override {
@@ -141,7 +150,14 @@ private:
             };
     }
 
+    template <class Page>
+    Done<Page> scanning(Done<Page> done) const {
+        return counting(std::move(done),
+                        [rows = scanned_rows_](ByKey&, const Page& page) { *rows += page.scan.rows_read; });
+    }
+
     MemoryEntityStore& store_;
+    std::shared_ptr<std::uint64_t> scanned_rows_ = std::make_shared<std::uint64_t>();
     std::shared_ptr<ByKey> counts_ = std::make_shared<ByKey>();
 };
 

@@ -86,12 +86,13 @@ TEST_F(Ticks, AddUpIfAClockStepsWhileAnotherHostIsPaused) {
     expect_count('!', 0);
 }
 
-TEST(Pulse, BeginsAsThatOfThePreviousReleaseWhichDoesNotPrune) {
-    auto pulse = sharding::decode_record<sharding::Pulse>("\xff\x11\x02\x08\x01\x01\x01\x02\x03\x05").value();
-    EXPECT_EQ(pulse.clock_round, 5U);
-    EXPECT_FALSE(pulse.prunes);
-    pulse.prunes = true;
-    EXPECT_EQ(sharding::encode_record(pulse), "\xff\x13\x03\x08\x01\x01\x01\x02\x03\x05\x01");
+TEST(Pulse, BeginsAsThatOfThePreviousReleaseWhichTakesNoErasedRows) {
+    auto pulse =
+        sharding::decode_record<sharding::Pulse>("\xff\x13\x03\x08\x01\x01\x01\x02\x03\x05\x01").value();
+    EXPECT_TRUE(pulse.prunes);
+    EXPECT_FALSE(pulse.takes_erased_rows);
+    pulse.takes_erased_rows = true;
+    EXPECT_EQ(sharding::encode_record(pulse), "\xff\x15\x04\x08\x01\x01\x01\x02\x03\x05\x01\x01");
 }
 
 struct SlowTicker : Actor<SlowTicker, Read, Nap> {
