@@ -58,8 +58,7 @@ struct NodeSetup {
 
     /// A node that joins `seed`, or, without one, waits for join().
     static RemoteAdapterConfig config(const std::optional<Address>& seed = {}, Wiring wires = {}) {
-        // bench/run --baseline also compiles this against 0.14.0, whose manual starts from these values.
-        auto config = version_minor == 14 ? release_defaults("0.14").value() : RemoteAdapterConfig{};
+        RemoteAdapterConfig config;
         config.transport.cluster_name = "bank";
         if (!wires.has_unix_sockets) config.transport.same_host = SameHost::Off;
         if (wires.has_tls) {

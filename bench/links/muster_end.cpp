@@ -233,7 +233,5 @@ int serve(config::Service& service) {
 
 int main(int argc, char** argv) {
     namespace config = muster::config;
-    // bench/run --baseline also compiles this against 0.14.0, whose manual starts from these values.
-    const config::Program program{.release_defaults = muster::version_minor == 14 ? "0.14" : ""};
-    return config::run_service(config::load_or_exit(argc, argv, program), muster::bench::links::serve);
+    return config::run_service(config::load_or_exit(argc, argv), muster::bench::links::serve);
 }

@@ -69,13 +69,10 @@ protected:
     std::vector<Source> sources_of(const std::string& name, const std::string& value) {
         file.write("\n" + name + " = \"" + value + "\"\n");
         const std::string variable = environment_name(name);
-        std::vector<Source> sources{{.place = "", .arguments = {"--" + name + '=' + value}},
-                                    {.place = variable + ": ", .environment = {variable + '=' + value}},
-                                    {.place = file.path() + ":2: ", .arguments = {"--config", file.path()}},
-                                    {.place = "program: ", .program = {.defaults = {{name, value}}}}};
-        if (name == "defaults")
-            sources.push_back({.place = "program: ", .program = {.release_defaults = value}});
-        return sources;
+        return {{.place = "", .arguments = {"--" + name + '=' + value}},
+                {.place = variable + ": ", .environment = {variable + '=' + value}},
+                {.place = file.path() + ":2: ", .arguments = {"--config", file.path()}},
+                {.place = "program: ", .program = {.defaults = {{name, value}}}}};
     }
     /// Also expects that the source has changed no setting.
     Items warnings_of(const Source& source) {
@@ -135,7 +132,7 @@ TEST_F(RetiredSettings, CountOnlyInTheStrongestSource) {
 }
 
 TEST_F(RetiredSettings, AreSkippedAtAReloadToo) {
-    const Config config = config_from({.release_defaults = "0.14"}, {"--config", file.path()});
+    const Config config = config_from({}, {"--config", file.path()});
     file.write("flush-on-leave = false\n");
     const Config again = std::get<Config>(load_again(config.sources));
     EXPECT_EQ(effective(again), plain);
@@ -181,7 +178,7 @@ TEST_F(RetiredSettings, KeepTheOtherTimeoutsOfAnImpatientLeave) {
 TEST_F(RetiredSettings, LeaveAProgramItsOwnSettingOfThatName) {
     for (const RetiredKey& key : retired_keys) {
         std::string own;
-        Program program{.release_defaults = "0.14"};
+        Program program;
         program.settings.add(key.name, text(own), "The program's own.");
         for (const std::string& value : {std::string{"mine.json"}, key.gone.front()}) {
             EXPECT_THAT(config_from(program, {"--" + key.name, value}).warnings, IsEmpty());
@@ -193,25 +190,22 @@ TEST_F(RetiredSettings, LeaveAProgramItsOwnSettingOfThatName) {
 
 TEST_F(RetiredSettings, LeaveAProgramItsOwnTableOfThatName) {
     std::string colour;
-    Program program{.release_defaults = "0.14"};
+    Program program;
     program.settings.add("defaults-colour", text(colour), "The program's own.");
     file.write("[defaults]\ncolour = \"red\"\n");
     EXPECT_THAT(config_from(program, {"--config", file.path()}).warnings, IsEmpty());
     EXPECT_EQ(colour, "red");
 }
 
-TEST_F(RetiredSettings, LeaveAProgramItsOwnArgumentUnlessItNamesARelease) {
+TEST_F(RetiredSettings, LeaveAProgramItsOwnArgument) {
     for (const Items& arguments :
          {Items{"--defaults"}, Items{"--defaults", "my.ini"}, Items{"--defaults=0.14"}})
         EXPECT_EQ(config_from({.takes_arguments = true}, arguments).arguments, arguments);
-    EXPECT_THAT(
-        config_from({.takes_arguments = true, .release_defaults = "0.14"}, {"--defaults=0.14"}).arguments,
-        IsEmpty());
 }
 
 TEST_F(RetiredSettings, AreInNoHelpOrOutput) {
     for (const char* const action : {"--help-all", "--print-config", "--example-config", "--settings-page"}) {
-        const EarlyExit shown = exit_from({.release_defaults = "0.14"}, {"--fair-queues", action});
+        const EarlyExit shown = exit_from({}, {"--fair-queues", action});
         ASSERT_THAT(shown.output, HasSubstr("stable-after")) << action;
         for (const RetiredKey& key : retired_keys)
             EXPECT_THAT(shown.output, AllOf(Not(HasSubstr("--" + key.name)), Not(HasSubstr(key.name + " = ")),
@@ -232,7 +226,7 @@ TEST_F(RetiredSettings, AreNotSuggestedForAMistypedName) {
 }
 
 TEST_F(RetiredSettings, ChangeNoLineOfThePrintedConfiguration) {
-    EXPECT_EQ(exit_from({.release_defaults = "0.14"}, {"--print-config"}).output,
+    EXPECT_EQ(exit_from({}, {"--defaults=0.14", "--print-config"}).output,
               exit_from({}, {"--print-config"}).output);
 }
 

@@ -12,7 +12,6 @@ import struct
 
 import actor_checker
 import postgres_server
-import released
 from load_node import LoadNode, require, wait_until
 
 SHARDS = 100
@@ -142,7 +141,7 @@ class ActorCluster:
         c, address, number = self.c, self.c.addresses[host], len(self.c.nodes)
         command = [*own_environment(), *(c.network.prefix(host) if c.network else ()),
                    self.program, *self.flags, "--listen", address,
-                   *(c.io_loop_flags() if self.program == c.options.actor_load else released.FLAGS),
+                   *(c.io_loop_flags() if self.program == c.options.actor_load else ()),
                    "--process", str(number), "--type", entity_type or self.entity_type, *["--client"] * is_client,
                    *(word for node in c.live() for word in ("--seed", node.address)),
                    "--no-bootstrap" if c.live() else "--bootstrap-expect=0"]

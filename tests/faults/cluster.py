@@ -8,7 +8,6 @@ import time
 
 import checker
 import muster_process as mp
-import released
 import security
 from load_node import LoadNode, Stream, require
 from network import Network
@@ -60,8 +59,6 @@ class Cluster:
                     "seeds": seeds or [node.address for node in self.live()] or [address], "workers": self.workers,
                     **self.settings, **overrides}
         is_released = program not in (None, self.options.load)
-        if is_released:
-            settings["defaults"] = released.DEFAULTS
         has_io_loops = self.options.io_loops and not is_released
         if has_io_loops:
             settings["io_loops"] = self.options.io_loops

@@ -12,8 +12,6 @@ from machine import Cause, NotRun
 
 HERE = pathlib.Path(__file__).resolve().parent
 MODULES = {"load": ["muster"], "actor_load": ["muster-config", "muster-store"]}
-DEFAULTS = "0.14"  # the value of its setting `defaults`, with which its nodes upgrade one by one
-FLAGS = "--defaults", DEFAULTS
 
 
 def folder_beside(build):
@@ -58,7 +56,7 @@ def build_program(build, folder):
     if not program.exists() or any(path.stat().st_mtime > program.stat().st_mtime for path in inputs):
         objects = {source: f"{program}-{source.stem}.o" for source in sorted((HERE / folder).glob("*.cpp"))}
         for source, target in objects.items():
-            compiler("--cflags", "-std=c++20", "-DPREVIOUS_RELEASE", "-c", source, "-o", target)
+            compiler("--cflags", "-std=c++20", "-c", source, "-o", target)
         # Unlike RUNPATH, RPATH also serves the libraries that the program's libraries need.
         compiler("--libs", *objects.values(), "-o", f"{program}.new", "-lboost_json",
                  f"-Wl,--disable-new-dtags,-rpath,{package.parents[1]}")

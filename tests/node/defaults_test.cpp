@@ -196,17 +196,5 @@ TEST_F(NodeDefaults, GiveSpawnDaemonNoResolver) {
     EXPECT_GE(time_to_remove_a_frozen_node(), 10min);
 }
 
-TEST_F(NodeDefaults, AreWhatReleaseDefaultsReturnsForEveryReleaseThatItTakes) {
-    for (const char* const release : {"0.11", "0.12", "0.13", "0.14"}) {
-        const DaemonConfig selected = release_defaults(release).value().daemon;
-        EXPECT_TRUE(selected.sbr == config.daemon.sbr) << release;
-        EXPECT_EQ(selected.cluster.bootstrap_expect, config.daemon.cluster.bootstrap_expect) << release;
-        EXPECT_EQ(selected.asks_expire, config.daemon.asks_expire) << release;
-        EXPECT_EQ(selected.restarts_when_downed, config.daemon.restarts_when_downed) << release;
-    }
-    for (const char* const release : {"0.10", "0.15", ""})
-        EXPECT_EQ(release_defaults(release).error().code, Errc::invalid_argument) << release;
-}
-
 } // namespace
 } // namespace muster::test

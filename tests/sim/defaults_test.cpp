@@ -44,11 +44,6 @@ Duration time_to_removal(WorldOptions options, void (World::*fault)(std::size_t)
     return world.run_until_agreed(1min) ? world.now() - began : Duration{1min};
 }
 
-TEST(DefaultsInCode, RefuseAnUnknownRelease) {
-    for (const char* const release : {"", "0.10", "0.11.0", "0.99"})
-        EXPECT_EQ(release_defaults(release).error(), Errc::invalid_argument) << release;
-}
-
 TEST(DefaultsInCode, RequireARuleForTheBootstrapWithSeveralSeeds) {
     DaemonConfig config = RemoteAdapterConfig{}.daemon;
     EXPECT_TRUE(config.validate());

@@ -47,8 +47,6 @@ struct Program {
     /// True: arguments that are not settings, and all after "--", go to Config::arguments. False: they are
     /// errors.
     bool takes_arguments = false;
-    /// Selects nothing: see CHANGELOG.md.
-    std::string release_defaults{};
 };
 
 /// A setting's value and source, for --print-config, /config and reloads.

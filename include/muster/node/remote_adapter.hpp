@@ -30,10 +30,6 @@ struct RemoteAdapterConfig {
     result<void> validate() const;
 };
 
-/// Returns RemoteAdapterConfig{}: see CHANGELOG.md. Errors: invalid_argument unless `release` is one of
-/// "0.11" to "0.14".
-result<RemoteAdapterConfig> release_defaults(std::string_view release);
-
 /// The node of most applications: listens, then runs a daemon on that transport. Everything that
 /// ClusterDaemonHandle can do is a function of this object, too; daemon() is the reference's way to say so.
 class ClusterRemoteAdapter : public ClusterDaemonHandle {

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <array>
 #include <boost/json/value.hpp>
-#include <muster/node/remote_adapter.hpp>
 
 namespace muster::sim {
 namespace {
@@ -16,9 +15,10 @@ using namespace std::chrono_literals;
 /// A release implies times for the keys that the file lacks. They are part of the stored format, so they do
 /// not follow the library's defaults.
 result<void> apply_release(const json::value& release, const json::object& file, Scenario& s) {
-    if (release.get_string().empty()) return {};
-    if (const auto known = release_defaults(release.get_string()); !known)
-        return Error{Errc::invalid_argument, "defaults", known.error().advice};
+    const std::string_view name = release.get_string();
+    if (name.empty()) return {};
+    if (name != "0.11" && name != "0.12" && name != "0.13" && name != "0.14")
+        return Error{Errc::invalid_argument, "defaults", "delete the key: muster has one set of defaults"};
 
     if (!file.contains("stable_after_ms")) s.stable_after = 20s;
     if (!file.contains("unstable_guard")) s.unstable_guard = true;

@@ -58,17 +58,6 @@ public:
                         Done<void> done) override {
         store_->clear_reminder(filter(claim), std::move(name), sequence, std::move(done));
     }
-#ifdef PREVIOUS_RELEASE
-    void reminders_of(muster::KeyClaim claim, muster::WallTime due_by,
-                      Done<std::vector<muster::StoredReminder>> done) override {
-        store_->reminders_of(filter(claim), due_by, std::move(done));
-    }
-    void take_due(std::shared_ptr<const muster::StoreScope> scope, muster::WallTime now,
-                  muster::WallTime retry_at, std::size_t count_max,
-                  Done<std::vector<std::string>> done) override {
-        store_->take_due(std::move(scope), now, retry_at, count_max, std::move(done));
-    }
-#else
     void list_unused_rows(std::shared_ptr<const muster::StoreScope> scope, std::string from,
                           Done<muster::UnusedRowPage> done) override {
         store_->list_unused_rows(std::move(scope), std::move(from), std::move(done));
@@ -82,7 +71,6 @@ public:
         if (!fences_) query.rows.clear(); // a floor would fence every claim
         store_->prune_rows(std::move(scope), std::move(query), std::move(done));
     }
-#endif
 
     void release_claim(muster::KeyClaim claim, std::uint64_t shard, Done<void> done) override {
         if (!fences_) return done({});

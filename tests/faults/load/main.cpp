@@ -9,7 +9,6 @@
 // With "voting": false the node is a non-voting member. "stable_after_ms" sets that time.
 // With "workers": N, streams, recipients and entities run on that many workers. "io_loops" sets the number
 // of I/O loops. With "restarts": true the node has the defaults of one that a supervisor restarts.
-// "defaults" is for the previous release.
 //
 // Each input line is "COMMAND [JSON object]", and is answered by a JSON line whose "event" is COMMAND.
 // Cluster events, "status" and "metrics" use the field names of muster-node.
@@ -46,24 +45,14 @@ void print(std::string_view event, json::object line) {
     std::cout << json::serialize(line) << std::endl;
 }
 
-/// The previous release lacks the field, and no scenario asks for it there.
-void promise_restarts(auto& daemon) {
-    if constexpr (requires { daemon.restarts_when_downed; })
-        daemon.restarts_when_downed = true;
-    else
-        throw std::invalid_argument{"this release does not support \"restarts\""};
-}
-
 /// The defaults of a node that is configured in code, with what the options ask for.
 muster::RemoteAdapterConfig config_of(const json::value& options) {
     const auto self = address_of(options.at("listen"));
     muster::RemoteAdapterConfig config;
-    if (options.as_object().contains("defaults"))
-        config = muster::release_defaults(field<std::string>(options, "defaults")).value();
     config.transport.cluster_name = cluster_name;
     config.transport.listen_host = *self.host;
     config.transport.listen_port = *self.port;
-    if (options.as_object().contains("restarts")) promise_restarts(config.daemon);
+    if (options.as_object().contains("restarts")) config.daemon.restarts_when_downed = true;
     if (const auto* time = options.as_object().if_contains("stable_after_ms"))
         config.daemon.sbr->stable_after = std::chrono::milliseconds{time->as_int64()};
     if (const auto* voting = options.as_object().if_contains("voting"))

@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The typed messages of the load program. The previous release registers them with a Codec, and this one
-/// follows the changelog's step: the same name as `manifest`, and no Codec.
+/// The typed messages of the load program.
 #include <chrono>
 #include <functional>
-#include <memory>
 #include <muster/node/typed.hpp>
 #include <utility>
 
@@ -20,22 +18,11 @@ struct Total {
     long cents = 0;
 };
 
-} // namespace load
-
-#ifdef PREVIOUS_RELEASE
-template <>
-inline constexpr bool muster::wire::use_serializer<load::Order> = true;
-template <>
-inline constexpr bool muster::wire::use_serializer<load::Total> = true;
-#endif
-
-namespace load {
-
 /// /user/desk adds up the orders, and replies to an ask with the total.
 class Orders {
 public:
     explicit Orders(muster::ClusterDaemonHandle& node)
-        : typed_(typed_of(node)),
+        : typed_(node),
           desk_(typed_
                     .receive<Order>("/user/desk",
                                     [this](const Order& order) { return Total{total_ += order.cents}; })
@@ -55,17 +42,6 @@ public:
     }
 
 private:
-    static muster::TypedNode typed_of(muster::ClusterDaemonHandle& node) {
-#ifdef PREVIOUS_RELEASE
-        const auto types = std::make_shared<muster::wire::Codec>();
-        types->add<Order>(Order::manifest).value();
-        types->add<Total>(Total::manifest).value();
-        return muster::TypedNode{node, types};
-#else
-        return muster::TypedNode{node};
-#endif
-    }
-
     long total_ = 0;
     muster::TypedNode typed_;
     muster::Registration desk_;

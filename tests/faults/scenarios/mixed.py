@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""muster-node of this build beside that of the previous release, which runs with its recommended defaults."""
+"""muster-node of this build beside that of the previous release."""
 
 import itertools
 import json
@@ -18,8 +18,7 @@ EXIT_INCOMPATIBLE = 6
 
 def start(c, host, is_released, *flags, management="off"):
     """Host 0 is the seed."""
-    program = [*released.node_command(c.options), *released.FLAGS, "--rejoin"] if is_released else [
-        c.options.node, *c.io_loop_flags()]
+    program = released.node_command(c.options) if is_released else [c.options.node, *c.io_loop_flags()]
     name, address = f"node{len(c.nodes)}", c.addresses[host]
     command = [*own_environment(), *program, "--listen", address, "--seed", c.addresses[0],
                "--backend", c.options.backend, "--management-listen", management, "--log-level", "info", *flags]
@@ -63,17 +62,14 @@ def a_leader_of_either_release_removes_a_frozen_node_of_the_other_early(c):
 
 
 @scenario("plain", tls=False)
-def a_released_cluster_with_another_resolver_or_detector_refuses_a_default_node(c):
-    for flags in (("--strategy", "off"), ("--indirectly-connected", "all"), ("--fast-failover",),
-                  ("--failure-detection", "classic")):
-        c.make_hosts(2)
-        seed = start(c, 0, True, *flags)
-        c.agree([seed])
-        refused = start(c, 1, False)
-        assert refused.wait_exit() == EXIT_INCOMPATIBLE, f"beside {flags}: exit code {refused.process.returncode}"
-        assert refused.has_logged("cluster.join.incompatible_configuration"), "the log does not give the reason"
-        assert not seed.find(lambda line: line.get("address") == refused.address), f"{seed.name} has admitted it"
-        seed.close()
+def a_released_cluster_without_a_resolver_refuses_a_default_node(c):
+    c.make_hosts(2)
+    seed = start(c, 0, True, "--strategy", "off")
+    c.agree([seed])
+    refused = start(c, 1, False)
+    assert refused.wait_exit() == EXIT_INCOMPATIBLE, f"exit code {refused.process.returncode}"
+    assert refused.has_logged("cluster.join.incompatible_configuration"), "the log does not give the reason"
+    assert not seed.find(lambda line: line.get("address") == refused.address), f"{seed.name} has admitted it"
 
 
 @scenario("plain", tls=False)

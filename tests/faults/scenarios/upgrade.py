@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Clusters with real nodes of the previous release, which run with its recommended defaults."""
+"""Clusters with real nodes of the previous release."""
 
 import itertools
-import time
 
 import actor_checker as rules
 import released
@@ -177,19 +176,15 @@ def roll_back_after_pruning(c, database):
         for host in hosts:
             replace_stored(lists, host)
 
-    def add_and_erase():
+    def erase_and_await_pruning():
         lists.client.call("add", keys=keys, item=1)
         lists.client.call("erase", keys=keys)
+        wait_until("the erased keys are pruned", lambda: erased_rows() == 0, timeout=60, interval=0.5)
 
-    add_and_erase()
-    # The old host leaves the poll to a new one, because it restarts last. A sweep may begin while it is away.
-    replace(new, 2, 0, 3)
-    replace(old, 1)
-    add_and_erase()
-    time.sleep(7)  # more than the pause between two rounds, since nothing is to happen
-    assert erased_rows() == len(keys), "rows were pruned beside a host of the previous release"
-    replace(new, 1)
-    wait_until("the erased keys are pruned", lambda: erased_rows() == 0, timeout=60, interval=0.5)
+    # Keys are pruned by the old release, by hosts of both, and by the new release.
+    for hosts in (), (2, 3), (0, 1):
+        replace(new, *hosts)
+        erase_and_await_pruning()
 
     replace(old, 1, 2, 3, 0)
     for item in 2, 3:
