@@ -176,9 +176,7 @@ constexpr LogRow entities_log_codes[] = {
     {{"sharding.host.failing"},
      "warning",
      "every begin fails on this host, or its process keeps crashing, so it gets no shards for a while"},
-    {{"sharding.state.too_large"},
-     "error",
-     "a state exceeds `state_bytes_max`, so only a leave moves it; or no host accepts it then"},
+    {{"sharding.state.too_large"}, "error", "a state exceeds `state_bytes_max`, so only a leave moves it"},
     {{"sharding.state.incompatible"},
      "error",
      "another release has recorded or handed over a state whose `field` [does not fit] this program; once "

@@ -19,8 +19,7 @@ inline constexpr std::chrono::seconds stall_after_min{1};
 inline constexpr std::chrono::seconds stall_after_max{8};
 /// An acknowledgement waits this long for a message that can carry it.
 inline constexpr std::chrono::milliseconds acknowledge_after{50};
-/// The highest ShardGroupOptions::state_bytes_max. Every host accepts such a state, and one of 0.14.0 no
-/// larger one.
+/// The highest ShardGroupOptions::state_bytes_max.
 inline constexpr std::size_t state_bytes_max = std::size_t{1} << 30;
 /// A host accepts a state up to this size if it can allocate it.
 inline constexpr std::uint64_t offer_bytes_max = std::uint64_t{1} << 46;

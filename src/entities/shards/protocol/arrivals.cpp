@@ -31,8 +31,7 @@ void Arrivals::on(NodeId from, Offer offer, FencingToken routed) {
     const bool is_stale = offer.tenure <= std::max(highest_[shard], routed) ||
                           (known && offer.tenure <= known->name) || holdings_.find(shard) != nullptr;
     if (is_stale) port_.count(Tally::Stale);
-    const bool fits =
-        offer.bytes.size() <= offer.state_bytes && offer.state_bytes <= settings_.offer_limit.bytes;
+    const bool fits = offer.bytes.size() <= offer.state_bytes && offer.state_bytes <= limits::offer_bytes_max;
     // A survey may miss a host that is not ready.
     if (is_stale || !fits || !settings_.is_host || !roster_.is_ready() || holdings_.is_leaving() ||
         !reserve_state(offer))

@@ -39,18 +39,6 @@ void Departures::on_parked(Shard shard, Instant now) {
     Move& move = moves_.at(shard);
     if (move.phase != Phase::Ending) return;
     if (!standings_.can_receive(move.target.node) || !holdings_.prepare_move(shard)) return abort(shard);
-    const std::size_t state_bytes = holdings_.find(shard)->state.size();
-    if (state_bytes > standings_.of(move.target.node)->offer_limit.bytes) {
-        if (!unready_until_) unready_until_ = now + limits::successor_wait;
-        const NodeId other = standings_.receiver_of(shard, state_bytes, now < *unready_until_);
-        if (other != NodeId::None) {
-            abort(shard);
-            start(shard, other, NodeId::None);
-            // If it cannot receive yet, the shard comes here again, but only after a hail.
-            return targets_.at(other).answered_at.reset();
-        }
-        holdings_.drop_state(shard);
-    }
     move.phase = Phase::Offered;
     move.tenure = tenures_.next_token(shard);
     Target& target = targets_.at(move.target.node);

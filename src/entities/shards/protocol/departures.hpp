@@ -94,8 +94,6 @@ private:
     std::uint64_t commits_ = 0;
     Instant tended_at_{};
     Instant walked_at_{}; ///< when Port::has_long_walk() was last true
-    /// Until then, a state that is too large for its target waits for hosts that are not ready.
-    std::optional<Instant> unready_until_;
     Instant due_ = Instant::max();
 };
 

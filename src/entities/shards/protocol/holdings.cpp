@@ -88,18 +88,6 @@ bool Holdings::prepare_move(Shard shard) {
     return false;
 }
 
-void Holdings::drop_state(Shard shard) {
-    const CheckOnReturn checked{[this, shard] { check(shard); }};
-    Held& held = shards_.at(shard);
-    report_loss(
-        Incident::StateTooLarge,
-        error_of(shard, Errc::too_large,
-                 "its state has " + std::to_string(held.state.size()) +
-                     " bytes, and the remaining hosts run a release that accepts 1 GiB; the state is lost"));
-    std::string{}.swap(held.state);
-    held.origin = StateOrigin::Lost;
-}
-
 std::optional<Shard> Holdings::take_changed() {
     while (!changed_.empty()) {
         const Shard shard = changed_.front();

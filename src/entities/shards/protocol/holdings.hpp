@@ -55,8 +55,6 @@ public:
     bool park(Shard shard);
     /// False, and the parked shard is pinned, if its state is above state_bytes_max and this host stays.
     bool prepare_move(Shard shard);
-    /// No host accepts the state of this parked shard, which fails the leave.
-    void drop_state(Shard shard);
     /// The next shard that has started to run or has been parked by a call.
     std::optional<Shard> take_changed();
 

@@ -29,9 +29,7 @@ auto fields_of(Value& v) {
         return std::tie(v.number);
     else if constexpr (std::is_same_v<T, Standing>)
         return std::tie(v.hail, v.is_ready, v.is_leaving, v.is_failing, v.weight, v.shunned, v.pinned,
-                        v.epoch, v.is_sending, v.misfit, v.offer_limit);
-    else if constexpr (std::is_same_v<T, OfferLimit>)
-        return std::tie(v.bytes);
+                        v.epoch, v.is_sending, v.misfit, v.offer_bytes_max);
     else if constexpr (std::is_same_v<T, Offer>)
         return std::tie(v.shard, v.tenure, v.since, v.origin, v.marks, v.state_bytes, v.bytes, v.is_unlent);
     else if constexpr (std::is_same_v<T, OfferPart>)
@@ -142,7 +140,6 @@ struct FieldReader {
             value.resize(number);
             return std::ranges::all_of(value, [&](auto& element) { return get(element); });
         } else {
-            if (std::is_same_v<T, OfferLimit> && in.empty()) return true;
             return std::apply([&](auto&... field) { return (get(field) && ...); }, fields_of(value));
         }
     }

@@ -32,7 +32,7 @@ struct Profile {
     bool is_early = false;    ///< it has not been Up yet, or is not prepared, so it only sends
     bool is_ready = false;
     HostTraits traits{};
-    /// Sent as true. Only 0.14.0 may read it.
+    /// Sent as true. Nothing reads it, but the later fields are found by their position.
     bool takes_hints = false;
     /// In a greeting: the incarnation without whose reply the sender does not become ready, if any.
     NodeId awaited{};
@@ -47,11 +47,6 @@ struct Ping {};
 struct Hail {
     std::uint64_t number = 0;
 };
-/// The largest state that a host accepts. It ends its message, and 0.14.0 does not send it.
-struct OfferLimit {
-    std::uint64_t bytes = limits::state_bytes_max;
-    bool operator==(const OfferLimit&) const = default;
-};
 /// What others need to know to choose targets. It is sent to all whenever it changes.
 struct Standing {
     std::uint64_t hail = 0; ///< the one that this answers, or 0
@@ -64,7 +59,8 @@ struct Standing {
     Epoch epoch = 0;              ///< for the status of a newcomer; a change of it alone is not sent
     bool is_sending = false;      ///< it is leaving, and its last messages are still to come.
     std::string misfit{};         ///< why the stored states do not fit this host, if they do not
-    OfferLimit offer_limit{};
+    /// The largest state that the host accepts. Only 0.15.0 reads it, and assumes 1 GiB without it.
+    std::uint64_t offer_bytes_max = limits::offer_bytes_max;
     bool operator==(const Standing&) const = default;
 };
 

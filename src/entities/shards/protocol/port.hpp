@@ -16,7 +16,6 @@ struct GroupSettings {
     std::uint64_t instance = 0;
     Epoch epoch_floor = 0;
     std::size_t state_bytes_max = 0;
-    OfferLimit offer_limit{limits::offer_bytes_max};
     std::uint32_t weight = 1;
     /// Absent: the node only sends, until GroupCore::on_prepared().
     std::optional<HostTraits> traits = HostTraits{};

@@ -97,8 +97,7 @@ void Standings::publish() {
             .pinned = {holdings_.pinned().begin(), holdings_.pinned().end()},
             .epoch = own_.epoch,
             .is_sending = is_sending,
-            .misfit = misfit_,
-            .offer_limit = settings_.offer_limit};
+            .misfit = misfit_};
     if (shuns_all) {
         own_.shunned.resize(settings_.count);
         std::iota(own_.shunned.begin(), own_.shunned.end(), Shard{0});
@@ -142,23 +141,6 @@ bool Standings::can_receive(NodeId node) const {
     if (!entry || !entry->is_host() || !standing || !standing->is_ready) return false;
     const auto worst = holdings_.is_leaving() ? Placement::Health::Accused : Placement::Health::Failing;
     return health_of(node, peers_.at(node)) <= worst;
-}
-
-NodeId Standings::receiver_of(Shard shard, std::size_t state_bytes, bool counts_unready) const {
-    std::map<Placement::Health, std::vector<NodeId>> by_health;
-    for (const auto& [id, entry] : roster_.entries()) {
-        // An early host counts too.
-        const bool will_host = id != roster_.self() && entry.profile && entry.profile->is_host;
-        const Standing* const standing = will_host ? of(id) : nullptr;
-        if (!standing || standing->is_leaving) continue;
-        // A host names its limit only once it is ready.
-        if (standing->is_ready ? state_bytes <= standing->offer_limit.bytes : counts_unready)
-            by_health[can_receive(id) ? health_of(id, peers_.at(id)) : Placement::Health::Leaving].push_back(
-                id);
-    }
-    if (by_health.empty()) return NodeId::None;
-    const std::vector<NodeId>& best = by_health.begin()->second;
-    return best[shard % best.size()];
 }
 
 bool Standings::is_complete() const {

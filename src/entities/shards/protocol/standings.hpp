@@ -47,9 +47,6 @@ public:
 
     /// Whether the host may be offered a shard now. Only a leaver offers to an accused one.
     bool can_receive(NodeId node) const;
-    /// One of the healthiest hosts that stay and may accept a state of this size, or None. One that cannot
-    /// receive now is the last choice.
-    NodeId receiver_of(Shard shard, std::size_t state_bytes, bool counts_unready) const;
     const std::set<NodeId>& accused() const noexcept { return accused_; }
     /// Null until it is known.
     const Standing* of(NodeId node) const;
