@@ -14,22 +14,6 @@ namespace {
 
 using std::chrono::milliseconds;
 
-TEST(JoinCheck, SendsTheRetiredSettingsOfTheResolverAsConstants) {
-    const ConfigCompat compat = config_compat(RemoteAdapterConfig{}.daemon, "demo");
-    const ConfigDigests sent = compat.required_digests();
-    for (const auto& [name, value, other] :
-         {std::tuple{"fast-failover", "off", "on"}, std::tuple{"indirectly-connected", "blamed", "all"}}) {
-        const std::string key = std::string{"cluster.split-brain-resolver."} + name;
-        const auto found = std::ranges::find(sent, key, &ConfigDigest::key);
-        ASSERT_NE(found, sent.end()) << key;
-        EXPECT_EQ(found->hash, config_digest(key, value)) << key;
-
-        ConfigDigests theirs = sent;
-        theirs.at(static_cast<std::size_t>(found - sent.begin())).hash = config_digest(key, other);
-        EXPECT_EQ(compat.check(theirs).check, ConfigCheck::Incompatible) << key;
-    }
-}
-
 // --- a strategy of the application's own
 
 /// Keeps the side of the member that carries the role.
@@ -297,20 +281,28 @@ TEST_F(OwnProvider, SaysHowLongARemovalTakesToSettle) {
     EXPECT_EQ(std::get<MemberRemoved>(event).removal_margin, provider->margin);
 }
 
-/// Release 0.14.0 refuses a peer without this key, and omits it only on its one-way ring.
-TEST(JoinCheck, SendsMutualMonitoringAndRefusesAPeerWithoutIt) {
+/// Release 0.15.0 refuses a peer without this key.
+TEST(JoinCheck, SendsMutualMonitoringAndAdmitsAPeerWithoutIt) {
     const std::string key = "cluster.failure-detector.monitoring";
     const ConfigCompat own = config_compat(DaemonConfig{}, "sys");
     ConfigDigests sent = own.required_digests();
-    ConfigCompat released;
-    released.set(key, "mutual");
-    released.require(key, KeyPresence::SenderHas);
-    EXPECT_EQ(std::ranges::count(sent, key, &ConfigDigest::key), 1);
-    EXPECT_THAT(released.check(sent).conflicts, ::testing::IsEmpty());
-    EXPECT_THAT(own.check(sent).conflicts, ::testing::IsEmpty());
+    const auto found = std::ranges::find(sent, key, &ConfigDigest::key);
+    ASSERT_NE(found, sent.end());
+    EXPECT_EQ(found->hash, config_digest(key, "mutual"));
 
-    std::erase_if(sent, [&](const ConfigDigest& digest) { return digest.key == key; });
-    EXPECT_EQ(own.check(sent).conflicts, std::vector{key});
+    sent.erase(found);
+    EXPECT_THAT(own.check(sent).conflicts, ::testing::IsEmpty());
+}
+
+TEST(JoinCheck, AdmitsAPeerThatSendsTheRetiredSettingsOfTheResolver) {
+    const ConfigCompat own = config_compat(RemoteAdapterConfig{}.daemon, "demo");
+    ConfigDigests theirs = own.required_digests();
+    for (const auto& [name, value] :
+         {std::pair{"fast-failover", "off"}, std::pair{"indirectly-connected", "blamed"}}) {
+        const std::string key = std::string{"cluster.split-brain-resolver."} + name;
+        theirs.push_back({key, config_digest(key, value)});
+    }
+    EXPECT_EQ(own.check(theirs).check, ConfigCheck::Compatible);
 }
 
 TEST(DowningProvider, ACombinationThatCannotWorkIsRefusedByName) {
