@@ -9,7 +9,7 @@
 namespace muster {
 
 inline constexpr int version_major = 0;
-inline constexpr int version_minor = 15;
+inline constexpr int version_minor = 16;
 inline constexpr int version_patch = 0;
 
 /// "major.minor.patch" of the library that is linked, which may be newer than the headers compiled against.

@@ -2,9 +2,7 @@
 #pragma once
 /// How services take part in the leave of their node (internals/leave.md). A service says what it waits for,
 /// and the leave decides how long it may, polls it, and logs a long wait.
-#include <functional>
 #include <memory>
-#include <muster/address.hpp>
 #include <muster/time.hpp>
 #include <muster/unique_function.hpp>
 #include <string>
@@ -62,10 +60,6 @@ public:
     virtual bool needs_routing(const std::string& group, bool through_rounds) = 0;
     /// Until when the last host of a group, which has stopped routing at `began`, may wait for its shards.
     virtual Instant last_shards_end(Instant began) const = 0;
-
-    /// For topics, in place of an earlier listener. In the second round it gets each sender that runs 0.14.0,
-    /// and so refuses no publication.
-    virtual void on_older_sender(std::function<void(const UniqueAddress&)> listener) = 0;
 
 protected:
     ~LeaveSteps() = default;

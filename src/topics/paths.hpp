@@ -21,8 +21,6 @@ static_assert(addressed_front.starts_with(topic_service_path_front) &&
               "the transport keeps a mark behind the messages that it stands for");
 
 inline constexpr std::string_view mark_manifest = "muster.topics.mark";
-/// The payload of every mark. Without it, 0.14.0 sends the short form of a receipt.
-inline constexpr std::string_view long_receipt_request = "\2";
 inline constexpr std::string_view receipt_manifest = "muster.topics.receipt";
 inline constexpr std::string_view resume_manifest = "muster.topics.resume";
 

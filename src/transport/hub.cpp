@@ -84,9 +84,7 @@ void HubControl::mark_tells(const std::shared_ptr<FlushReport>& report, wire::La
 }
 
 void HubControl::pause_senders(const wire::PauseRules& rules) { hub_.sessions().pause_senders(rules); }
-void HubControl::close_intake(const OlderSenderListener& on_older_sender) {
-    hub_.sessions().close_intake(on_older_sender);
-}
+void HubControl::close_intake() { hub_.sessions().close_intake(); }
 void HubControl::count_last_senders(const std::shared_ptr<std::atomic<std::size_t>>& count) {
     *count += hub_.sessions().count_last_senders();
 }

@@ -13,7 +13,6 @@
 #include "wire/service_frames.hpp"
 #include "wire/session_frames.hpp"
 #include <atomic>
-#include <functional>
 
 namespace muster::wire {
 struct ExcessBudget;
@@ -23,9 +22,6 @@ class ShapeDirectory;
 namespace muster::transport {
 
 class FlushReport;
-
-/// Learns of a sender that runs 0.14.0. Called on the thread of that sender's loop, perhaps more than once.
-using OlderSenderListener = std::function<void(const UniqueAddress& sender)>;
 
 /// The receiver of one wire::ServiceFrame. `fields` are the bytes after the frame's number, and are valid
 /// during the call.
@@ -61,8 +57,8 @@ public:
     /// For the first round of a leave: pauses these recipients at all peers, in place of the last call's.
     virtual void pause_senders(const wire::PauseRules& rules) = 0;
     /// For the second round: has all peers refuse further tells of the application to this node. Call it
-    /// once. Peers that cannot refuse are paused, and passed to `on_older_sender`.
-    virtual void close_intake(const OlderSenderListener& on_older_sender) = 0;
+    /// once.
+    virtual void close_intake() = 0;
     /// After close_intake(): adds the sessions whose tells are undelivered or on their way. `count` is
     /// complete from when_settled() on.
     virtual void count_last_senders(const std::shared_ptr<std::atomic<std::size_t>>& count) = 0;

@@ -126,7 +126,7 @@ bool has_brief_form(const ClusterMessage& message) noexcept {
 
 result<EncodedMessage> encode_message(const ClusterMessage& message, EnvelopeEncoder& encoder,
                                       std::size_t frame_bytes_max, const Agreement& agreement) {
-    if (has_brief_form(message) && agreement.meets(Needs{.features = feature_deltas}))
+    if (has_brief_form(message))
         return encode_message(brief_form(message), encoder, frame_bytes_max, agreement);
     try {
         EncodedMessage encoded;

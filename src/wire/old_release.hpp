@@ -15,7 +15,7 @@ constexpr bool is_old_release(std::uint64_t features) noexcept {
 /// What the operator of either node reads. `old_node` begins the sentence.
 inline std::string old_release_advice(std::string_view old_node) {
     return std::string{old_node} +
-           " runs a release before 0.14.0: upgrade every such node to 0.14.0 first, or restart the whole "
+           " runs a release before 0.15.0: upgrade every such node to 0.15.0 first, or restart the whole "
            "cluster";
 }
 

@@ -107,7 +107,6 @@ struct PauseRule {
 struct ApplyRules {
     bool operator==(const ApplyRules&) const = default;
 };
-inline constexpr Needs pause_rule_needs{.features = feature_fair_queues};
 
 /// The receiver leaves. The sender refuses further tells of the application, and answers with TellsSent.
 struct IntakeClosing {
@@ -118,7 +117,6 @@ struct IntakeClosing {
 struct TellsSent {
     bool operator==(const TellsSent&) const = default;
 };
-inline constexpr Needs intake_closing_needs{.features = feature_release_0_15};
 
 /// A part of the sender's log of declarations (wire.md, Declarations).
 struct Shapes {
@@ -128,7 +126,6 @@ struct Shapes {
     std::string_view bytes; ///< a view into the frame, if it was parsed
     bool operator==(const Shapes&) const = default;
 };
-inline constexpr Needs shapes_needs{.features = feature_release_0_15};
 
 /// In the order of their numbers on the wire.
 using SessionFrame = std::variant<Resume, Resumed, Segment, Ack, LaneClosed, ClockSample, SessionTicket,

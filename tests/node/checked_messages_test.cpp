@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Typed messages between two builds of a program, in which a struct was edited.
-#include "lane_holds.hpp"
 #include <boost/asio/io_context.hpp>
 #include <gmock/gmock.h>
 #include <muster/node/typed.hpp>
@@ -241,23 +240,6 @@ TEST_F(CheckedMessages, ATellThatOutlastsItsSenderInAMailboxIsStillChecked) {
     world->run_for(1s);
     EXPECT_THAT(handled, IsEmpty());
     EXPECT_THAT(dead, ElementsAre("order"));
-}
-
-/// The peer runs this code, so it would refuse the tell if it had got a declaration.
-TEST_F(CheckedMessages, ThePreviousReleaseGetsNoDeclarationsAndItsTellsArrive) {
-    options.check = false; // the world does not know the older peer
-    start(2);
-    OlderPeer older{*world, options.config, wire::feature_release_0_15};
-    TypedNode there{older.node};
-    there.receive<EditedOrder>(till_path, [this](const EditedOrder& order) { handled.push_back(order.fee); })
-        .value()
-        .detach();
-    serve<OldOrder>(0);
-    const auto till = ActorAddress::of(older.node.address(), till_path).value();
-    tell(1, till, OldOrder{});
-    there.try_tell(at(0), OldOrder{.cents = 7}).value();
-    world->run_for(1s);
-    EXPECT_THAT(handled, ElementsAre(500, 7));
 }
 
 TEST(CheckedMessagesInProcess, ATellThatDoesNotFitIsNotHandled) {

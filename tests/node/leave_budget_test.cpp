@@ -51,30 +51,20 @@ TEST(LeaveBudget, GivesTheDrainThreeSecondsFromTheRemoval) {
 TEST(LastTellsOfASession, AreAwaitedUntilTheSenderAnswersOrFallsSilent) {
     transport::LastTells tells;
     tells.note_received(10, start);
-    EXPECT_TRUE(tells.are_awaited(true, start, start + 2900ms));
-    EXPECT_FALSE(tells.are_awaited(true, start, start + 3s));
+    EXPECT_TRUE(tells.are_awaited(start, start + 2900ms));
+    EXPECT_FALSE(tells.are_awaited(start, start + 3s));
     tells.note_received(20, start + 2s);
-    EXPECT_TRUE(tells.are_awaited(true, start, start + 3s));
+    EXPECT_TRUE(tells.are_awaited(start, start + 3s));
     tells.on_tells_sent();
-    EXPECT_FALSE(tells.are_awaited(true, start, start + 3s));
+    EXPECT_FALSE(tells.are_awaited(start, start + 3s));
 }
 
 TEST(LastTellsOfASession, AreAwaitedOnlyBrieflyFromAnIdleSender) {
     transport::LastTells tells;
     tells.note_received(10, start - 1min);
     tells.note_received(10, start);
-    EXPECT_TRUE(tells.are_awaited(true, start, start + 100ms));
-    EXPECT_FALSE(tells.are_awaited(true, start, start + 200ms));
-    EXPECT_FALSE(tells.are_awaited(false, start, start));
-}
-
-TEST(LastTellsOfASession, AreNotAwaitedForEverFromASenderThatCannotAnswer) {
-    transport::LastTells tells;
-    tells.note_received(10, start + 1s);
-    EXPECT_TRUE(tells.are_awaited(false, start, start + 1400ms));
-    EXPECT_FALSE(tells.are_awaited(false, start, start + 1500ms));
-    tells.note_received(20, start + 3s);
-    EXPECT_FALSE(tells.are_awaited(false, start, start + 3s));
+    EXPECT_TRUE(tells.are_awaited(start, start + 100ms));
+    EXPECT_FALSE(tells.are_awaited(start, start + 200ms));
 }
 
 } // namespace

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The two rounds of a leave: every accepted tell is handled, or the leave fails.
-#include "lane_holds.hpp"
 #include "net/worker_loops.hpp"
 #include "node/common/exit_deadline.hpp"
 #include "node/node_internals.hpp"
@@ -135,33 +134,6 @@ TEST_P(LeaveRounds, OutlastAResetConnectionAndAPausedSender) {
     });
     leave();
     expect_no_loss();
-}
-
-TEST_P(LeaveRounds, LoseNoTellOfASenderOfThePreviousRelease) {
-    OlderPeer older{*world, options.config, wire::feature_release_0_15};
-    serve(100us);
-    TellResult last{};
-    every(2ms, [&] { last = tell(older.node); });
-    world->run_for(100ms);
-    begin_leave();
-    world->run_for(300ms);
-    EXPECT_EQ(last, TellResult::Full) << "it is paused instead";
-    end_leave();
-    expect_no_loss();
-    EXPECT_LT(took, 1s);
-}
-
-TEST_P(LeaveRounds, LoseNoPublicationOfAPublisherOfThePreviousRelease) {
-    OlderPeer older{*world, options.config, wire::feature_release_0_15};
-    Topics subscriber = Topics::start(node(0)).value();
-    Topics publisher = Topics::start(older.node).value();
-    subscriber.subscribe("news", work(100us)).value().detach();
-    world->run_for(5s);
-    every(2ms, [&] { accepted += static_cast<int>(publisher.publish("news", {}).value().queued); });
-    world->run_for(100ms);
-    leave();
-    expect_no_loss();
-    EXPECT_LT(took, 1s);
 }
 
 TEST_P(LeaveRounds, WaitForTheTellsThatABusyWorkerHasGathered) {

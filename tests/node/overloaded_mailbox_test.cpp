@@ -17,7 +17,6 @@ using namespace std::chrono_literals;
 class OverloadedMailbox : public testing::Test {
 protected:
     static constexpr std::size_t kib = 1024;
-    static constexpr std::size_t unfair = 3;
 
     OverloadedMailbox() {
         options.links.delay.min = options.links.delay.max = 1ms;
@@ -36,9 +35,6 @@ protected:
         world->run_for(1s);
     }
     Node& node(std::size_t index) { return *(*world)[index].node; }
-    ClusterDaemonHandle& sender(std::size_t index) {
-        return index == unfair ? unfair_peer->node : node(index);
-    }
     sim::Runtime& worker(std::size_t index) { return dynamic_cast<sim::Runtime&>(*node(0).workers()[index]); }
     ActorAddress add_mailbox(const std::string& path, std::size_t tells_max) {
         const auto work = [this, &loop = worker(0)](const Delivery&) {
@@ -65,8 +61,9 @@ protected:
     /// Returns how many were accepted.
     int tell(std::size_t from, const ActorAddress& to, int count = 1) {
         const int before = accepted;
+        const Tell message{.payload = payload_of(body), .priority = from == priority_sender};
         for (int i = 0; i < count; ++i)
-            ++(sender(from).tell(to, text(body)) == TellResult::Queued ? accepted : refused);
+            ++(node(from).tell(to, message) == TellResult::Queued ? accepted : refused);
         return accepted - before;
     }
     void stream(std::size_t from, int tells_per_ms) {
@@ -82,8 +79,8 @@ protected:
     }
     bool gets_reply(std::size_t from, std::chrono::milliseconds timeout = 50ms) {
         std::optional<bool> has_reply;
-        sender(from).async_ask(node(0).actor("/quick"), {}, timeout,
-                               [&](const result<Answer>& answer) { has_reply = answer.has_value(); });
+        node(from).async_ask(node(0).actor("/quick"), {.priority = from == priority_sender}, timeout,
+                             [&](const result<Answer>& answer) { has_reply = answer.has_value(); });
         return world->run_until([&] { return has_reply.has_value(); }, 10s) && has_reply == true;
     }
     std::string log_of(std::size_t index) {
@@ -121,7 +118,7 @@ protected:
     boost::asio::io_context hung;
     Registration registration;
     std::optional<sim::World> world;
-    std::optional<OlderPeer> unfair_peer;
+    std::optional<std::size_t> priority_sender;
 };
 
 TEST_F(OverloadedMailbox, RefusesNothingWhileItCatchesUpAfterAStall) {
@@ -169,17 +166,17 @@ TEST_F(OverloadedMailbox, GivesAWorkerAQuarterOfItsProgressBesideAnEndlessStream
     EXPECT_NEAR(queued, 50 + 250, 20); // half a mailbox was saved up
 }
 
-TEST_F(OverloadedMailbox, ReleasesTheLaneOfAPeerWithoutFairQueuesBesideAnEndlessStream) {
+TEST_F(OverloadedMailbox, ReleasesAPriorityLaneBesideAnEndlessStream) {
     start();
-    unfair_peer.emplace(*world, options.config);
+    priority_sender = 2;
     stream(1, 2);
     world->run_for(1s);
     ASSERT_GT(refused, 0);
-    ASSERT_EQ(tell(unfair, store, 90), 90);
-    EXPECT_FALSE(gets_reply(unfair));
-    EXPECT_TRUE(gets_reply(unfair, 150ms));
+    ASSERT_EQ(tell(2, store, 90), 90);
+    EXPECT_FALSE(gets_reply(2));
+    EXPECT_TRUE(gets_reply(2, 150ms));
 
-    stream(unfair, 2);
+    stream(2, 2);
     world->run_for(4s);
     EXPECT_LT(accepted - handled, 2 * 400 + 260 + 100); // with the queue of that peer, and its turn
 }

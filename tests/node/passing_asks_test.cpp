@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Asks beside the backlog of an overloaded mailbox.
-#include "lane_holds.hpp"
 #include <array>
 #include <boost/asio/io_context.hpp>
 #include <gtest/gtest.h>
@@ -216,14 +215,15 @@ TEST_F(AsksBesideABacklog, GetOnlyOneOfSixteenCallsDuringALeaveHoweverLongTheyHa
     EXPECT_NEAR(handled_asks - asks_before, 100, 3);
 }
 
-TEST_F(AsksBesideABacklog, KeepTheirPlaceWithoutFairQueues) {
+TEST_F(AsksBesideABacklog, KeepTheirPlaceInThePriorityLane) {
     start({.executor = executor.get_executor(), .tells_max = 200});
-    OlderPeer teller{*world, options.config};
-    OlderPeer asker{*world, options.config};
     for (int i = 0; i < 200; ++i)
-        ASSERT_EQ(teller.node.tell(node(0).actor("/store"), text(std::to_string(i))), TellResult::Queued);
+        ASSERT_EQ(node(1).tell(node(0).actor("/store"),
+                               {.payload = payload_of(std::to_string(i)), .priority = true}),
+                  TellResult::Queued);
     world->run_for(200ms);
-    asker.node.async_ask(node(0).actor("/store"), text("0"), 10s, [](const result<Answer>&) {});
+    node(2).async_ask(node(0).actor("/store"), {.payload = payload_of("0"), .priority = true}, 10s,
+                      [](const result<Answer>&) {});
     world->run_for(200ms);
     while (handled_asks == 0) ASSERT_EQ(executor.poll_one(), 1U);
     EXPECT_EQ(handled_tells, 200);

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 /// A slow recipient holds back only its own messages.
-#include "lane_holds.hpp"
 #include "node/node_internals.hpp"
 #include <algorithm>
 #include <boost/asio/io_context.hpp>
@@ -32,7 +31,6 @@ class PausedRecipient : public testing::Test {
 protected:
     static constexpr std::size_t kib = 1024;
     static constexpr std::size_t mib = 1024 * kib;
-    static constexpr std::size_t unfair = 2;
 
     /// Its executor runs only in catch_up(). It expects its tells in the order of their numbers.
     struct Slow {
@@ -67,9 +65,7 @@ protected:
         ASSERT_TRUE(world->run_until_agreed(30s));
         add_bystander("/quick");
     }
-    ClusterDaemonHandle& node(std::size_t index) {
-        return index == unfair ? unfair_peer->node : (*world)[index].daemon();
-    }
+    ClusterDaemonHandle& node(std::size_t index) { return (*world)[index].daemon(); }
     ActorAddress at(std::string_view path) { return ActorAddress::of((*world)[1].address, path).value(); }
     std::int64_t metric(std::size_t index, std::string_view name) {
         return (*world)[index].runtime->metrics().value(name);
@@ -179,7 +175,6 @@ protected:
     TcpTransportOptions& transport = options.config.transport;
     std::deque<Slow> slows;
     std::optional<sim::World> world;
-    std::optional<OlderPeer> unfair_peer;
 };
 
 /// The sender's node, and whether it is a worker.
@@ -354,15 +349,6 @@ TEST_F(PausedRecipient, StillGetsRepliesInItsWholeReserve) {
                   TellResult::Queued);
     }
     world->run_for(100ms);
-    catch_up(slow);
-}
-
-TEST_F(PausedRecipient, HoldsTheLaneOfAPeerWithoutFairQueues) {
-    start();
-    unfair_peer.emplace(*world, options.config);
-    sender = unfair;
-    Slow& slow = add_slow("/slow");
-    EXPECT_FALSE(fill(slow, 100));
     catch_up(slow);
 }
 

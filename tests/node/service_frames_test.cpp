@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Bad input in the frames that a transport passes to its node undecoded.
-#include "lane_holds.hpp"
+#include "hub_transport.hpp"
 #include "transport/common/guard.hpp"
 #include "transport/hub.hpp"
 #include "wire/shortage_fields.hpp"
@@ -99,7 +99,7 @@ TEST(MemberWithoutServiceFrames, ExchangesMetadataAndGrantsAsTells) {
     sim::World world{options};
     world.start_all();
     ASSERT_TRUE(world.run_until_agreed(60s));
-    OlderPeer peer{world, options.config, wire::feature_metadata_gossip | wire::feature_lease_grants};
+    LimitedPeer peer{world, options.config, wire::feature_metadata_gossip | wire::feature_lease_grants};
     ClusterDaemonHandle& member = world[0].daemon();
 
     const MemberMetadata of_member{{"n", "1"}};

@@ -7,7 +7,7 @@ import struct
 PROTOCOL = "akka.tcp"
 HELLO, HELLO_REPLY, GOODBYE, INIT_JOIN, JOIN = 2, 3, 4, 5, 8
 QUARANTINED = 2  # GoodbyeReason
-FEATURES_REQUIRED = sum(1 << bit for bit in (3, 10, 11, 16, 32))  # wire::features_required
+FEATURES_REQUIRED = sum(1 << bit for bit in (3, 4, 6, 10, 11, 16, 29, 33))  # wire::features_required
 
 
 def varint(n):

@@ -15,8 +15,9 @@ using namespace std::chrono_literals;
 
 class Agreement : public TransportTest {
 protected:
-    static constexpr std::uint64_t of_old_release = wire::features_offered & (wire::feature_release_0_14 - 1);
-    static constexpr std::uint64_t of_0_14_0 = wire::features_offered & (wire::feature_release_0_15 - 1);
+    // What the transports of these releases offer.
+    static constexpr std::uint64_t of_old_release = 0x1'fa9f'7fff;
+    static constexpr std::uint64_t of_0_15_0 = 0x3'fa9f'7fff;
 
     void SetUp() override {
         auto with = options();
@@ -69,12 +70,12 @@ INSTANTIATE_TEST_SUITE_P(On, Agreement, testing::ValuesIn(backends()), backend_n
 TEST_P(Agreement, TheReplyPutsInForceWhatBothSidesOffer) {
     using wire::Offer;
     EXPECT_EQ(in_force_with(Offer{}), (wire::Agreement{wire_version_max, wire::features_offered}));
-    EXPECT_EQ(in_force_with(Offer{1, 1, of_0_14_0}), (wire::Agreement{1, of_0_14_0}));
+    const wire::Agreement with_0_15_0{1, wire::features_offered & (wire::feature_release_0_16 - 1)};
+    EXPECT_EQ(in_force_with(Offer{1, 1, of_0_15_0}), with_0_15_0);
     EXPECT_EQ(in_force_with(Offer{1, 9, ~std::uint64_t{0}}),
               (wire::Agreement{wire_version_max, wire::features_offered}))
         << "a newer one";
-    EXPECT_EQ(in_force_with(Offer{1, 1, of_0_14_0 | std::uint64_t{1} << 40U}),
-              (wire::Agreement{1, of_0_14_0}))
+    EXPECT_EQ(in_force_with(Offer{1, 1, of_0_15_0 | std::uint64_t{1} << 40U}), with_0_15_0)
         << "what this build does not offer is not in force";
     const auto none = reply_to(Offer{wire_version_max + 1, 9, 0});
     EXPECT_EQ(std::get<wire::HelloRefused>(none.answer).reason, wire::RefusalReason::WrongVersion);
@@ -85,22 +86,22 @@ TEST_P(Agreement, TheHelloSaysWhatThisBuildOffers) {
     raw.accept_sessions();
     dialled_by_node(raw, accepts_all);
     EXPECT_EQ(raw.first<wire::Hello>()->offer(), wire::Offer{});
-    EXPECT_NE(wire::features_offered & wire::feature_release_0_15, 0U);
+    EXPECT_NE(wire::features_offered & wire::feature_release_0_16, 0U);
     EXPECT_TRUE(run_until([&] { return raw.has_received(Told{}.text); }));
 }
 
 TEST_P(Agreement, APeerOfThePreviousReleaseGetsTells) {
     RawPeer raw{*runtime_};
     raw.accept_sessions();
-    dialled_by_node(raw, wire::HelloAccepted{1, of_0_14_0});
+    dialled_by_node(raw, wire::HelloAccepted{1, of_0_15_0});
     EXPECT_TRUE(run_until([&] { return raw.has_received(Told{}.text); }));
 }
 
 TEST_P(Agreement, ADiallerOfAnOldReleaseIsRefusedWithTheUpgradeStep) {
     const auto refusal = std::get<wire::HelloRefused>(reply_to({.features = of_old_release}).answer);
     EXPECT_EQ(refusal.reason, wire::RefusalReason::WrongVersion);
-    EXPECT_NE(refusal.detail.find("10.9.8.7:1234 runs a release before 0.14.0"), std::string::npos);
-    EXPECT_TRUE(run_until([&] { return logged_about("transport.handshake.refused", "to 0.14.0 first"); }));
+    EXPECT_NE(refusal.detail.find("10.9.8.7:1234 runs a release before 0.15.0"), std::string::npos);
+    EXPECT_TRUE(run_until([&] { return logged_about("transport.handshake.refused", "to 0.15.0 first"); }));
     EXPECT_FALSE(node_->handler.saw(raw_self_, LinkEvent::Accepted));
 }
 
@@ -109,14 +110,14 @@ TEST_P(Agreement, AnAcceptorOfAnOldReleaseIsLeft) {
     const UniqueAddress peer = dialled_by_node(raw, wire::HelloAccepted{1, of_old_release});
     ASSERT_TRUE(run_until([&] { return raw.first<wire::Goodbye>().has_value(); }));
     EXPECT_TRUE(run_until([&] { return metric("transport.tells.dropped.refused") == 1; }));
-    EXPECT_TRUE(logged_about("transport.handshake.refused", "to 0.14.0 first"));
+    EXPECT_TRUE(logged_about("transport.handshake.refused", "to 0.15.0 first"));
     EXPECT_FALSE(node_->handler.saw(peer, LinkEvent::Established));
     raw.close(net::Close::Graceful);
 }
 
 TEST(OfferedFeatures, IncludeEveryBitThatThePreviousReleaseReads) {
-    // All bits up to 32, without the unused 15, that of a deleted frame and the four of service frames.
-    constexpr std::uint64_t read = 0x1'fa9f'7eff;
+    // Bits 0 to 7, 10 to 14, 16, 17, 29, 32 and 33. A node adds the four of service frames.
+    constexpr std::uint64_t read = 0x3'2003'7cff;
     EXPECT_EQ(wire::features_offered & read, read);
 }
 

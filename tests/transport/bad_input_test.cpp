@@ -59,7 +59,7 @@ protected:
     std::uint16_t port() const { return *victim_->address().port; }
     wire::Hello hello() const {
         wire::Hello h;
-        h.features = wire::features_known & ~std::uint64_t{wire::feature_credit};
+        h.features = wire::features_known & ~std::uint64_t{wire::feature_tell_parts};
         h.cluster_name = "test";
         h.from = raw_self_;
         h.to = victim_->address();

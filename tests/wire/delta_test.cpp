@@ -27,20 +27,16 @@ ClusterMessage decoded(const EncodedMessage& encoded) {
     return std::get<ClusterMessage>(*message);
 }
 
-TEST(Delta, GoesInPlaceOfTheGossipToWhoAgreedToItOnly) {
+TEST(Delta, GoesInPlaceOfTheGossip) {
     const Gossip base = samples::cluster(20);
     const ClusterMessage message = envelope(base, with_one_leaving(base));
     EnvelopeEncoder bodies;
-    const auto to_new = encode_message(message, bodies, frame_bytes_max_default, Agreement{});
-    const auto to_old = encode_message(message, bodies, frame_bytes_max_default, agreed_by_all);
-    ASSERT_TRUE(to_new && to_old);
-    const ClusterMessage change = decoded(*to_new);
+    const ClusterMessage change = decoded(encode_message(message, bodies).value());
     const auto& got = std::get<DeltaEnvelope>(change);
     const auto made = apply(*got.delta, base, got.seen);
     ASSERT_TRUE(made) << made.error().message();
-    const ClusterMessage whole = decoded(*to_old);
-    EXPECT_EQ(made->version_id(), std::get<GossipEnvelope>(whole).gossip->version_id());
-    EXPECT_EQ(made->seen_digest(), std::get<GossipEnvelope>(whole).gossip->seen_digest());
+    EXPECT_EQ(made->version_id(), std::get<GossipEnvelope>(message).gossip->version_id());
+    EXPECT_EQ(made->seen_digest(), std::get<GossipEnvelope>(message).gossip->seen_digest());
 }
 
 TEST(Delta, OfOneChangeIsAsSmallInALargeCluster) {

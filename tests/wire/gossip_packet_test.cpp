@@ -55,10 +55,10 @@ TEST(GossipPackets, TheLayoutOfTheFirstVersionIsRead) {
 }
 
 TEST(GossipPackets, OfAReleaseThatIsTooOldAreRefused) {
-    const std::uint64_t features = features_known & ~std::uint64_t{feature_release_0_14};
+    const std::uint64_t features = features_known & (feature_release_0_15 - 1);
     const Error refusal = decode_packet_text(packet_by_hand("\1\1", nack_body, features)).error();
     EXPECT_EQ(refusal.code, Errc::mismatch);
-    EXPECT_NE(refusal.advice.find("to 0.14.0 first"), std::string::npos);
+    EXPECT_NE(refusal.advice.find("to 0.15.0 first"), std::string::npos);
 }
 
 TEST(GossipPackets, OnlyALaterReleaseMayAppendFieldsAndMessages) {

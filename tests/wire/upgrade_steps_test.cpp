@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The steps of CHANGELOG.md for types that do not compile, against bytes and shapes that 0.14.0 has written.
+// The steps for stored types that no longer compile, against bytes and shapes that 0.14.0 has written.
 #include "hex.hpp"
 #include "upgraded_types.hpp"
 #include "wire/shape_fit.hpp"

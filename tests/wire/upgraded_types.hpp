@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Two types that 0.14.0 took and that do not compile, after their steps in CHANGELOG.md. Each has a stand-in
+/// Two types that 0.14.0 took and that do not compile, after their upgrade steps. Each has a stand-in
 /// with the bytes and the shape that it had before.
 #include <chrono>
 #include <muster/wire/serializer.hpp>

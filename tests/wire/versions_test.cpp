@@ -99,19 +99,19 @@ TEST(FramesOfVersion1, KeepTheirReasons) {
 
 // --- releases
 
-constexpr Agreement with_0_14_0{1, features_known&(feature_release_0_15 - 1)};
+constexpr Agreement with_0_15_0{1, features_known&(feature_release_0_16 - 1)};
 
 boost::json::array released_frames(std::string_view list) {
-    return recorded_frames("frames_2377c620.json", list);
+    return recorded_frames("frames_6725581b.json", list);
 }
 
 void expect_read_and_written(const boost::json::array& recorded, std::size_t count) {
     EXPECT_EQ(recorded.size(), count);
     for (const auto& golden : recorded) {
         const auto bytes = unhex(golden.at("frame_hex").as_string());
-        const auto decoded = decode_frame(body_in(Slice{bytes}), {.agreement = with_0_14_0});
+        const auto decoded = decode_frame(body_in(Slice{bytes}), {.agreement = with_0_15_0});
         ASSERT_TRUE(decoded) << golden.at("name") << ": " << decoded.error().message();
-        const Slice again = encode_frame(*decoded, frame_bytes_max_default, with_0_14_0).value();
+        const Slice again = encode_frame(*decoded, frame_bytes_max_default, with_0_15_0).value();
         EXPECT_EQ(hex(again.bytes()), golden.at("frame_hex").as_string()) << golden.at("name");
     }
 }
@@ -126,13 +126,13 @@ TEST(ReleasedFrames, AreStillReadAndWrittenByteForByte) {
 TEST(ReleasedFrames, AreWhatTheSameValuesAreEncodedToToday) {
     std::set<std::string> today;
     for (const ClusterFrame& sample : samples::frames())
-        if (const auto frame = encode_frame(sample, frame_bytes_max_default, with_0_14_0))
+        if (const auto frame = encode_frame(sample, frame_bytes_max_default, with_0_15_0))
             today.insert(hex(frame->bytes()));
     for (const auto& golden : released_frames("own_frames"))
         EXPECT_TRUE(today.contains(std::string{golden.at("frame_hex").as_string()})) << golden.at("name");
 }
 
-/// The values of "with_fields_of_sides" in frames_2377c620.json.
+/// The values of "with_fields_of_sides" in frames_6725581b.json.
 std::vector<ClusterFrame> frames_with_fields_of_sides() {
     using samples::node;
     const SideReport serving{.cluster = ClusterId{5, 9},
@@ -174,7 +174,7 @@ TEST(ReleasedFrames, KeepTheBytesOfTheFieldsOfSides) {
     const auto frames = frames_with_fields_of_sides();
     expect_read_and_written(recorded, frames.size());
     for (std::size_t i = 0; i < frames.size(); ++i)
-        EXPECT_EQ(hex(encode_frame(frames[i], frame_bytes_max_default, with_0_14_0).value().bytes()),
+        EXPECT_EQ(hex(encode_frame(frames[i], frame_bytes_max_default, with_0_15_0).value().bytes()),
                   recorded.at(i).at("frame_hex").as_string())
             << i;
 }
@@ -335,6 +335,8 @@ TEST(NewerVersion, IsRecognisedByItsVersionOrByAFeatureWithoutANameHere) {
     EXPECT_TRUE(is_newer(Offer{1, wire_version_max, newer::feature_probe}, Offer{}));
     EXPECT_FALSE(is_newer(Offer{}, Offer{}));
     EXPECT_FALSE(is_newer(Offer{1, wire_version_max, features_known}, Offer{}));
+    EXPECT_FALSE(is_newer(Offer{1, 1, 0x3'ffff'7fff}, Offer{})) << "0.15.0 offers bits that are retired";
+    EXPECT_TRUE(is_newer(Offer{1, 1, std::uint64_t{feature_release_0_16} << 1U}, Offer{}));
     EXPECT_FALSE(is_newer(Offer{}, newer::offer));
     EXPECT_FALSE(is_newer(Offer{1, 1, newer::feature_probe}, newer::offer));
 }

@@ -25,8 +25,7 @@
 ///   std::tuple_size.
 ///
 /// A host does not check the states of a plain Entity or of a shard, rows that were stored without a
-/// shape (entity-store.md), or a shape of over 64 KiB or 128 levels. Without a store, a host of 0.14.0 hands
-/// over no shape above 1 KiB, which is some 60 fields.
+/// shape (entity-store.md), or a shape of over 64 KiB or 128 levels.
 #include <muster/sharding/actors.hpp>
 
 namespace muster {

@@ -54,8 +54,8 @@ struct EncodedMessage {
     std::size_t bytes() const noexcept { return head.size() + body.size(); }
 };
 
-/// Whether a peer with feature_deltas gets the message in a shorter form: a GossipEnvelope with a delta goes
-/// as DeltaEnvelope, a brief GossipStatus without its clock.
+/// Whether encode_message() writes the message in a shorter form: a GossipEnvelope with a delta goes as
+/// DeltaEnvelope, a brief GossipStatus without its clock.
 bool has_brief_form(const ClusterMessage& message) noexcept;
 
 /// Errors: Errc::too_large when the body exceeds `frame_bytes_max`, Errc::invalid_argument for a text that is

@@ -4,6 +4,7 @@
 /// src/doc/wire.md says what may change between versions.
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <muster/address.hpp>
@@ -20,7 +21,7 @@ namespace muster::wire {
 // --- what is offered and agreed upon
 
 /// What a side can do beyond its wire version. Both sides' common bits are in force. A bit never gets another
-/// meaning.
+/// meaning, and a new feature takes the bit above the highest one.
 enum Feature : std::uint64_t {
     feature_tell_parts = 1U << 0U,     ///< takes TellPart
     feature_interned_tells = 1U << 1U, ///< takes Define and InternedTell
@@ -30,8 +31,6 @@ enum Feature : std::uint64_t {
     feature_both_ways = 1U << 5U,      ///< one connection carries what both nodes of a pair say
     feature_deltas = 1U << 6U,         ///< takes DeltaEnvelope
     feature_beats = 1U << 7U,          ///< takes Beat, SilenceCheck and SilenceVote
-    feature_fast_failover = 1U << 8U,  ///< is offered, and stands for nothing
-    feature_questions = 1U << 9U,      ///< is offered, and stands for nothing
     feature_traces = 1U << 10U,        ///< takes TracedTell
     feature_sessions = 1U << 11U,      ///< acknowledges tells and resumes after a reconnect
     feature_votes = 1U << 12U,         ///< takes VoteRequest and VoteReply
@@ -44,23 +43,21 @@ enum Feature : std::uint64_t {
     feature_down_notices = 1U << 24U,     ///< takes DownNotice
     feature_shortage_notices = 1U << 26U, ///< takes ShortageNotice
     feature_fair_queues = 1U << 29U,      ///< obeys a PauseRule
-    feature_release_0_14 = 1ULL << 32U,   ///< runs 0.14.0 or later
+    feature_release_0_14 = 1ULL << 32U,   ///< runs 0.14.0 or later; only 0.15.0 reads it
     feature_release_0_15 = 1ULL << 33U,   ///< runs 0.15.0 or later
+    feature_release_0_16 = 1ULL << 34U,   ///< runs 0.16.0 or later
 };
-/// Bits 18 to 20, 23, 25, 27, 28, 30 and 31, each of which says that a node has at least a certain release.
-/// Nothing here reads them, but 0.14.0 does.
-inline constexpr std::uint64_t features_of_earlier_releases = 0xda9c'0000;
 inline constexpr std::uint64_t features_known =
     feature_tell_parts | feature_interned_tells | feature_open_reasons | feature_tell_all | feature_credit |
-    feature_both_ways | feature_deltas | feature_beats | feature_fast_failover | feature_questions |
-    feature_traces | feature_sessions | feature_votes | feature_cluster_identity | feature_bootstrap |
-    feature_compact_tells | feature_non_voting | feature_metadata_gossip | feature_lease_grants |
-    feature_down_notices | feature_shortage_notices | feature_fair_queues | features_of_earlier_releases |
-    feature_release_0_14 | feature_release_0_15;
+    feature_both_ways | feature_deltas | feature_beats | feature_traces | feature_sessions | feature_votes |
+    feature_cluster_identity | feature_bootstrap | feature_compact_tells | feature_non_voting |
+    feature_metadata_gossip | feature_lease_grants | feature_down_notices | feature_shortage_notices |
+    feature_fair_queues | feature_release_0_14 | feature_release_0_15 | feature_release_0_16;
 /// A peer that lacks one of these is refused (protocol.md §5.9). feature_interned_tells is not among them,
 /// because a node withdraws it while it is short of memory for texts.
-inline constexpr std::uint64_t features_required =
-    feature_tell_all | feature_traces | feature_sessions | feature_compact_tells | feature_release_0_14;
+inline constexpr std::uint64_t features_required = feature_tell_all | feature_credit | feature_deltas |
+                                                   feature_traces | feature_sessions | feature_compact_tells |
+                                                   feature_fair_queues | feature_release_0_15;
 /// The features of every transport of this build. One that serves a node adds four more.
 inline constexpr std::uint64_t features_offered =
     features_known & ~std::uint64_t{feature_metadata_gossip | feature_lease_grants | feature_down_notices |
@@ -102,10 +99,11 @@ constexpr std::optional<Agreement> agree(const Offer& mine, const Offer& theirs)
     return Agreement{highest, mine.features & theirs.features};
 }
 
-/// Whether `theirs` has a version or feature that `mine` does not know.
+/// Whether `theirs` has a later version or feature than `mine` knows. An unknown bit below the highest known
+/// one is retired, and an earlier release may still offer it.
 constexpr bool is_newer(const Offer& theirs, const Offer& mine) noexcept {
     return theirs.version_max > mine.version_max ||
-           (theirs.features & ~(features_known | mine.features)) != 0;
+           std::bit_width(theirs.features) > std::bit_width(features_known | mine.features);
 }
 
 // --- Hello

@@ -6,7 +6,7 @@
 /// Members compare versions by a poll, and the one that is behind gets a snapshot, or the last decree if it
 /// lacks only that.
 ///
-/// A member that keeps no electorate, such as one of the previous release with dry-run, answers that poll
+/// A member that keeps no electorate, such as one with a strategy that does not vote, answers that poll
 /// without a version, and is called *incompatible*. The version held only ever rises.
 #include "cluster/protocol/electorate.hpp"
 #include <muster/cluster/protocol/effects.hpp>

@@ -19,7 +19,7 @@ result<KeyRecord> dormant_record(std::string_view bytes) {
 }
 
 /// The record of this key holds ShapeRegistry::long_shapes() while a shard moves. No message can have so long
-/// a key, so a host of 0.14.0 leaves the record dormant, and passes it on.
+/// a key, so no entity has it.
 const std::string& long_shapes_key() {
     static const std::string key(ShardGroup::key_bytes_max + 1, '\0');
     return key;

@@ -204,12 +204,7 @@ net::Task<void> Departure::first_round() {
 
 net::Task<void> Departure::second_round() {
     if (transport_control_ != nullptr) {
-        transport_control_->close_intake(
-            [gate = port_.node.gate, listener = on_older_sender_](const UniqueAddress& sender) {
-                if (!listener) return;
-                gate->pass(
-                    [&](net::Runtime& runtime) { runtime.post([listener, sender] { listener(sender); }); });
-            });
+        transport_control_->close_intake();
         auto senders = waiter_.work_off(std::make_shared<LastSenders>(*transport_control_), rounds_end());
         const bool have_arrived = co_await std::move(senders);
         if (!have_arrived) unfinished_senders_ = std::make_shared<std::atomic<std::size_t>>(0);

@@ -72,9 +72,6 @@ public:
     UniqueFunction<void()> add_router() override;
     bool needs_routing(const std::string& group, bool through_rounds) override;
     Instant last_shards_end(Instant began) const override { return budget_->last_work_end(began); }
-    void on_older_sender(transport::OlderSenderListener listener) override {
-        on_older_sender_ = std::move(listener);
-    }
 
 private:
     using End = LeaveWaiter::End;
@@ -137,7 +134,6 @@ private:
     transport::InProcessIntake* in_process_ = nullptr;         ///< likewise
     const std::shared_ptr<GracefulLeave> membership_;
     const std::shared_ptr<ShutdownRunner> shutdown_;
-    transport::OlderSenderListener on_older_sender_; ///< may be empty
     LeaveWaiter waiter_;
     net::Notifier phase_changed_;
     net::TaskGroup service_waits_;

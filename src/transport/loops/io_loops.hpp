@@ -58,7 +58,7 @@ public:
     bool send_frame(const wire::ServiceFrame& frame, const UniqueAddress& to,
                     std::span<const std::byte> fields) override;
     void pause_senders(const wire::PauseRules& rules) override;
-    void close_intake(const OlderSenderListener& on_older_sender) override;
+    void close_intake() override;
     void count_last_senders(const std::shared_ptr<std::atomic<std::size_t>>& count) override;
     void refuse_tells_to(const UniqueAddress& leaver) override;
     void stop_intake() override;

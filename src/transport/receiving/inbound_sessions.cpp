@@ -39,7 +39,6 @@ InboundSessions::Found InboundSessions::open(const TellOrigin& origin, const wir
     by_address_[address].push_back(session);
     by_token_.emplace(resume.token, session);
     count_.set(by_token_.size());
-    if (on_older_sender_ && !session->knows_intake_closing()) on_older_sender_(origin.peer);
     return {std::move(session), std::nullopt};
 }
 
@@ -81,12 +80,9 @@ void InboundSessions::pause_senders(wire::PauseRules rules) {
     for (const auto& [token, session] : by_token_) session->schedule_rules();
 }
 
-void InboundSessions::close_intake(OlderSenderListener on_older_sender) {
+void InboundSessions::close_intake() {
     context_.closing_since = context_.now();
     pause_senders({});
-    on_older_sender_ = std::move(on_older_sender);
-    for (const auto& [token, session] : by_token_)
-        if (!session->knows_intake_closing()) on_older_sender_(session->receiver().peer());
 }
 
 std::size_t InboundSessions::count_last_senders() {

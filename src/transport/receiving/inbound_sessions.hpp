@@ -34,7 +34,7 @@ public:
     void end_all();
     // As the functions of TransportControl, for the peers of this loop.
     void pause_senders(wire::PauseRules rules);
-    void close_intake(OlderSenderListener on_older_sender);
+    void close_intake();
     std::size_t count_last_senders();
     void stop_intake();
 
@@ -61,7 +61,6 @@ private:
     ForgottenSessions forgotten_;
     BudgetShare count_;
     DeliveryScheduler scheduler_;
-    OlderSenderListener on_older_sender_; ///< empty until close_intake()
 };
 
 } // namespace muster::transport

@@ -4,7 +4,7 @@
 /// (leave.md, The second round).
 ///
 /// A sender says when it has sent all of them. But it may be dead, or may have discarded the session with its
-/// connection, and a node of 0.14.0 never says it. So each wait also ends after some silence.
+/// connection. So each wait also ends after some silence.
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
@@ -18,8 +18,6 @@ public:
     static constexpr std::chrono::seconds silence_max{3};
     /// For the answer of a sender that has been idle for longer.
     static constexpr std::chrono::milliseconds idle_answer_max{200};
-    /// A sender that cannot answer is paused instead, and has finished after this much silence.
-    static constexpr std::chrono::milliseconds paused_silence{500};
 
     /// Call it about once a second, and before each are_awaited(). `bytes`: all that the ordinary lane has
     /// received.
@@ -31,12 +29,8 @@ public:
     void note_backlog(Instant now) noexcept { received_at_ = now; }
     void on_tells_sent() noexcept { are_sent_ = true; }
 
-    bool are_awaited(bool sender_answers, Instant closing_since, Instant now) const noexcept {
-        if (are_sent_) return false;
-        if (sender_answers)
-            return now < std::max(received_at_ + silence_max, closing_since + idle_answer_max);
-        // No pause applies to muster's own messages, so the silence may never come.
-        return now < std::min(received_at_ + paused_silence, closing_since + silence_max);
+    bool are_awaited(Instant closing_since, Instant now) const noexcept {
+        return !are_sent_ && now < std::max(received_at_ + silence_max, closing_since + idle_answer_max);
     }
 
 private:

@@ -26,7 +26,7 @@ REPLIES = {
     '/cluster/why': {
         'converged': False, 'notSeen': NODES[10:60], 'unreachable': [{'node': node, 'blocks': True} for node in LOST],
         'leaderWaitsFor': [MARKUP], 'resolverWaitsFor': 'the resolver decides in 12 s'},
-    '/cluster/versions': {'members': [{'node': node, 'nodeUid': '1', 'musterVersion': '0.14.0', 'appVersion': '2.1.0'}
+    '/cluster/versions': {'members': [{'node': node, 'nodeUid': '1', 'musterVersion': '0.16.0', 'appVersion': '2.1.0'}
                                       for node in NODES]},
     '/cluster/metadata': {'members': [{'node': node, 'nodeUid': '1', 'metadata': {'zone': 'eu-1a', 'note': MARKUP}}
                                       for node in NODES[:5]]},

@@ -88,7 +88,7 @@ TEST(MetadataTree, IsThatOfThePreviousRelease) {
                 hash = hash * 31 + node * size + other;
         }
     }
-    EXPECT_EQ(hash, 6750730368599038565U); // as in 0.14.0
+    EXPECT_EQ(hash, 6750730368599038565U); // as in 0.15.0
 }
 
 TEST(MetadataTree, ALostDataCenterSeparatesNoOthers) {

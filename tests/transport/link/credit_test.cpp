@@ -22,13 +22,6 @@ TEST_F(GrantingCredit, BeginsWithAWindowAndSaysHowLargeATellMayBe) {
     EXPECT_EQ(*credit, (wire::Credit{window, test_limits.tell_bytes_max}));
 }
 
-TEST_F(GrantingCredit, IsNotSaidToAPeerWithoutTheFeature) {
-    auto old = hello();
-    old.features = wire::features_required;
-    link.frame(old);
-    EXPECT_FALSE(credit_in(link.written()).has_value());
-}
-
 TEST_F(GrantingCredit, OfThePeerSaysHowLargeATellItAccepts) {
     open();
     EXPECT_EQ(link.link.about().tell_bytes_max, std::nullopt);

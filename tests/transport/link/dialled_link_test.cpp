@@ -58,7 +58,7 @@ TEST_F(DialledHandshake, WithAnOldReleaseCountsAsARefusalByAPossibleMember) {
     dial();
     link.written();
     HelloReply old = reply(peer);
-    std::get<wire::HelloAccepted>(old.answer).features &= ~std::uint64_t{wire::feature_release_0_14};
+    std::get<wire::HelloAccepted>(old.answer).features &= ~std::uint64_t{wire::feature_release_0_15};
     const auto made = link.frame(old);
     EXPECT_EQ(made.outcome(), Outcome::RefusedForGood);
     EXPECT_TRUE(made.every<action::Shaken>().front().refusal.has_value());

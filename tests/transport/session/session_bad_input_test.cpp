@@ -19,19 +19,25 @@ protected:
     static constexpr wire::Token token{std::byte{1}};
 
     transport::Identity at_port(std::uint16_t number) const {
-        return {"test", {Address::remote("akka.tcp", "test", "127.0.0.1", number), Uid{number}}, offer};
+        return {"test", {Address::remote("akka.tcp", "test", "127.0.0.1", number), Uid{number}}, {}};
     }
 
-    /// The node dials `raw` and sends it one tell.
-    void receive_a_tell() {
+    void dial_for_a_tell() {
         port = raw.listen();
         ASSERT_EQ(own->transport->tell(at_port(port).self.address(), Told{}.tell()), TellResult::Queued);
+    }
+    /// The node dials `raw` and sends it one tell.
+    void receive_a_tell() {
+        dial_for_a_tell();
         accept_session();
     }
-    void accept_session() {
+    void await_resume() {
         ASSERT_TRUE(run_until([&] { return raw.first<wire::Hello>().has_value(); }));
         raw.send(transport::answer_hello(at_port(port), *raw.first<wire::Hello>(), false));
         ASSERT_TRUE(run_until([&] { return raw.session_frames().size() == 1; }));
+    }
+    void accept_session() {
+        await_resume();
         wire::Resumed reply{true, credit, {}};
         reply.lanes.items.fill({.limit = credit});
         raw.send(reply);
@@ -68,7 +74,6 @@ protected:
     RawPeer raw{*runtime_};
     RawPeer second{*runtime_};
     std::uint16_t port = 0;
-    wire::Offer offer;
 };
 INSTANTIATE_TEST_SUITE_P(Simulated, BadSessionPeer, testing::ValuesIn(simulated_backend()), backend_name);
 
@@ -79,11 +84,11 @@ TEST_P(BadSessionPeer, ThatAcknowledgesMoreThanWasSentEndsTheSession) {
     EXPECT_EQ(metric("transport.tells.dropped.unconfirmed"), 1);
 }
 
-TEST_P(BadSessionPeer, ThatPausesARecipientWithoutFairQueuesEndsTheSession) {
-    offer.features &= ~std::uint64_t{wire::feature_fair_queues};
-    receive_a_tell();
+TEST_P(BadSessionPeer, ThatPausesARecipientBeforeResumedEndsTheSession) {
+    dial_for_a_tell();
+    await_resume();
     raw.send(wire::ApplyRules{});
-    expect_violation("without fair queues");
+    expect_violation("before Resumed");
 }
 
 TEST_P(BadSessionPeer, ThatPausesTooManyRecipientsEndsTheSessionAndItsPauses) {
