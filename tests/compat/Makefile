@@ -14,7 +14,7 @@ compile = $(CXX) -std=c++20 $(CXXFLAGS) $(shell pkg-config --cflags $(modules))
 
 all: $(OUT)/reader $(OUT)/snippets.o $(frozen)
 
-$(OUT)/%.o: 2377c620/%.cc
+$(OUT)/%.o: 6725581b/%.cc
 	$(compile) -c $< -o $@
 
 $(OUT)/reader.o: reader.cpp $(wildcard stored/*.hpp)

@@ -8,12 +8,13 @@
 //     reader serve RELEASE FLAG..    runs a node on such a store, whose failed messages go on failing
 //     reader write LOCATION          fills a store; the last release wrote its saved ones this way
 //
-// The programs that wrote the older stores are in tests/compat of commit 2377c620.
+// The programs that wrote the older stores are in tests/compat of the commits 2377c620 and 6725581b.
 #include "stored/files.hpp"
 #include "stored/store_0_10.hpp"
 #include "stored/store_0_12.hpp"
 #include "stored/store_0_13.hpp"
 #include "stored/store_0_14.hpp"
+#include "stored/store_0_15.hpp"
 #include "stored/store_0_4.hpp"
 #include "stored/store_0_5.hpp"
 #include "stored/store_0_6.hpp"
@@ -47,7 +48,8 @@ void read_store(const std::string& release, const std::string& location) {
         {"0.11.0", v0_10::read_store_of_0_11},
         {"0.12.0", v0_12::read_store},
         {"0.13.0", v0_13::read_store},
-        {"0.14.0", v0_14::read_store}};
+        {"0.14.0", v0_14::read_store},
+        {"0.15.0", v0_15::read_store}};
     readers.at(release)(location);
 }
 
@@ -65,11 +67,10 @@ int serve_accounts(config::Config settings, Office& office, const StartAccounts&
 }
 
 int serve(const std::string& release, config::Config settings) {
-    const std::map<std::string, std::chrono::seconds> reading_times{{"0.6.0", v0_6::writing_time + 15min},
-                                                                    {"0.7.0", v0_7::writing_time + 15min},
-                                                                    {"0.8.0", v0_8::reading_time_of_0_8},
-                                                                    {"0.9.0", v0_8::reading_time_of_0_9},
-                                                                    {"0.14.0", v0_14::writing_time + 30min}};
+    const std::map<std::string, std::chrono::seconds> reading_times{
+        {"0.6.0", v0_6::writing_time + 15min},   {"0.7.0", v0_7::writing_time + 15min},
+        {"0.8.0", v0_8::reading_time_of_0_8},    {"0.9.0", v0_8::reading_time_of_0_9},
+        {"0.14.0", v0_14::writing_time + 30min}, {"0.15.0", v0_15::writing_time + 30min}};
     set_wall_clock(reading_times.at(release));
     if (release == "0.6.0") {
         v0_6::Office office{.blocked = {"carol", "dave"}};
@@ -95,7 +96,7 @@ int run(int argc, char** argv) {
     else if (mode == "read" && argc > 3)
         read_store(argv[2], argv[3]);
     else if (mode == "write")
-        v0_14::write_store(argv[2]);
+        v0_15::write_store(argv[2]);
     else
         throw std::invalid_argument{"the top of reader.cpp lists the arguments"};
     return 0;

@@ -75,7 +75,7 @@ def reported_with_a_lease(muster, folder):
 def reported_with_entities(muster, _folder):
     with serving(muster, PREVIOUS, 'named.db', '--workers', '2', '--io-loops', '2',
                  '--metadata', 'zone=a') as management:
-        found = reported(management, 'members', 'why', 'shards', 'versions', 'workers', 'activity',
+        found = reported(management, 'members', 'why', 'shards', 'versions', 'workers', 'activity', 'problems',
                          'entity-keys?type=accounts&keyPrefix=&limit=1', 'owner?type=accounts&key=carol',
                          *(f'entity?type=accounts&key={key}' for key in ('alice', 'carol', 'sleeper')),
                          'entity-failures?type=accounts', 'entity-shapes?type=accounts')

@@ -10,8 +10,8 @@ HERE = pathlib.Path(__file__).resolve().parent
 COMMITS = {'0.1.0': '0f72c34', '0.2.0': '5f064bc', '0.3.0': 'fafd130', '0.4.0': 'ad4706d8', '0.5.0': 'ba81c75f',
            '0.6.0': '7d27a532', '0.7.0': 'fbb22fe0', '0.8.0': '3718619b', '0.9.0': 'ad02fc0d',
            '0.10.0': '79109b28', '0.11.0': '7583252f', '0.12.0': '65e92a14', '0.13.0': '67d26e4f',
-           '0.14.0': '2377c620'}
-PREVIOUS = '0.14.0'  # its programs keep working, and its nodes upgrade one by one
+           '0.14.0': '2377c620', '0.15.0': '6725581b'}
+PREVIOUS = '0.15.0'  # its programs keep working, and its nodes upgrade one by one
 
 
 class Unavailable(Exception):

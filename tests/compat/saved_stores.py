@@ -8,7 +8,7 @@ from harness import HERE, require_checks
 from releases import COMMITS
 
 WITH_STORES = [version for version, commit in COMMITS.items() if (HERE / commit / 'sqlite.sql').exists()]
-WITH_FAILED_SENDS = '0.6.0', '0.7.0', '0.8.0', '0.9.0', '0.14.0'  # from alice to carol
+WITH_FAILED_SENDS = '0.6.0', '0.7.0', '0.8.0', '0.9.0', '0.14.0', '0.15.0'  # from alice to carol
 
 
 def read(muster, version, restore):

@@ -4,7 +4,7 @@
 
 Prints a line per case and ends with "N passed, N failed". A case that the machine forbids prints
 "not run: NAME (cause and cure)". The logs of a failed case stay in BUILD/tests/faults/logs.
-A scenario with a release builds it from git history, unless a variable such as MUSTER_RELEASED_PREFIX_0_14_0 names it.
+A scenario with a release builds it from git history, unless a variable such as MUSTER_RELEASED_PREFIX_0_15_0 names it.
 """
 
 import argparse

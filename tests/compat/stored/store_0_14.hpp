@@ -2,7 +2,6 @@
 #pragma once
 /// What 0.14.0 stored: the accounts of store_0_8.hpp, and actor addresses in a state, a reminder and a reply.
 #include "store_0_8.hpp"
-#include <cstdlib>
 
 namespace reader::v0_14 {
 
@@ -49,16 +48,6 @@ inline Enrol sample() {
 inline Actors<Directory> start_directories(Host& host) {
     return Actors<Directory>::start(host.node, {.name = "directories", .count = 4, .store = host.store})
         .value();
-}
-
-/// Ends as in a crash.
-[[noreturn]] inline void write_store(const std::string& location) {
-    set_wall_clock(writing_time);
-    v0_8::Bank bank{location};
-    const auto directories = start_directories(bank.host);
-    bank.host.ask(directories, "a", sample(), "first").value();
-    v0_8::write_accounts(bank);
-    std::_Exit(0);
 }
 
 inline void read_store(const std::string& location) {

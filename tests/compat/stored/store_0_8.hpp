@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The accounts that 0.8.0, 0.9.0 and 0.14.0 stored.
+/// The accounts that 0.8.0, 0.9.0, 0.14.0 and 0.15.0 stored.
 #include "support.hpp"
 
 namespace reader::v0_8 {

@@ -3,7 +3,7 @@
 #include <muster/sim/world/entity_kit.hpp>
 
 TEST(Bank, APaymentThatIsRepeatedAfterACrashTakesEffectOnce) {
-    muster::sim::EntityKit kit{{.nodes = 3, .config = muster::release_defaults("0.14").value()}};
+    muster::sim::EntityKit kit{{.nodes = 3}};
     kit.start<Account>({.name = "accounts"});
 
     EXPECT_EQ(kit.ask<Account>("alice", Pay{"bob", 5}, {.idempotency_key = "order-1"}).value(), 95);

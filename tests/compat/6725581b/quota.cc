@@ -10,14 +10,13 @@ using asio::ip::tcp;
 using namespace std::chrono_literals;
 
 struct Take {
+    static constexpr auto manifest = "take";
     std::string user;
 };
 struct Quota {
+    static constexpr auto manifest = "quota";
     long left = 100;
 };
-// With these two lines, a later release may append fields to the structs.
-template <> inline constexpr bool muster::wire::use_serializer<Take> = true;
-template <> inline constexpr bool muster::wire::use_serializer<Quota> = true;
 
 // Asks the user's owner. If that fails, the ring may have changed, so it looks again.
 asio::awaitable<std::string> ask_owner(muster::Node& node, muster::TypedNode& typed, const Take& take) {
@@ -26,12 +25,12 @@ asio::awaitable<std::string> ask_owner(muster::Node& node, muster::TypedNode& ty
         const std::vector<muster::Member> members = node.snapshot().available_members();
         if (const muster::Member* owner = muster::owner_of(take.user, members)) {
             const auto to = muster::ActorAddress::of(owner->address(), "/user/quota").value();
-            const auto quota = co_await typed.async_ask<Quota>(to, take, 2s, {.fail_fast = true}, use_awaitable);
+            const auto quota =
+                co_await typed.async_ask<Quota>(to, take, 2s, {.fail_fast = true}, use_awaitable);
             if (quota) co_return std::to_string(quota->left) + " left, says " + owner->address().host_port();
             failure = quota.error().message();
         }
-        asio::steady_timer pause{co_await asio::this_coro::executor, 100ms};
-        co_await pause.async_wait(use_awaitable);
+        co_await node.runtime().sleep_for(100ms);
     }
     co_return failure;
 }
@@ -41,7 +40,8 @@ asio::awaitable<void> serve(muster::Node& node, muster::TypedNode& typed, tcp::s
     Take take;
     boost::system::error_code error; // a client that goes away is no reason to throw
     auto no_throw = asio::redirect_error(use_awaitable, error);
-    const auto length = co_await async_read_until(client, asio::dynamic_buffer(take.user, 256), '\n', no_throw);
+    const auto length =
+        co_await async_read_until(client, asio::dynamic_buffer(take.user, 256), '\n', no_throw);
     if (error) co_return;
     take.user.resize(length - 1);
     std::string answer = co_await ask_owner(node, typed, take);
@@ -49,33 +49,32 @@ asio::awaitable<void> serve(muster::Node& node, muster::TypedNode& typed, tcp::s
     co_await async_write(client, asio::buffer(answer), no_throw);
 }
 
-asio::awaitable<void> accept_clients(muster::config::Service& service, muster::TypedNode& typed, tcp::acceptor& acceptor) {
+asio::awaitable<void> accept_clients(muster::config::Service& service, muster::TypedNode& typed,
+                                     tcp::acceptor& acceptor) {
     while (acceptor.is_open()) {
         boost::system::error_code error;
         tcp::socket client = co_await acceptor.async_accept(asio::redirect_error(use_awaitable, error));
         if (!error) {
-            co_spawn(acceptor.get_executor(), serve(service.node(), typed, std::move(client)), muster::log_uncaught);
+            co_spawn(acceptor.get_executor(), serve(service.node(), typed, std::move(client)),
+                     muster::log_uncaught);
         } else { // such as "too many open files", which passes when clients leave
             service.runtime().log().warning("quota.accept.failed", {}, {{"error", error.message()}});
-            asio::steady_timer pause{acceptor.get_executor(), 100ms};
-            co_await pause.async_wait(use_awaitable);
+            co_await service.runtime().sleep_for(100ms);
         }
     }
 }
 
 int run_quota(muster::config::Service& service, std::uint16_t client_port) {
     muster::Node& node = service.node();
-    const auto types = std::make_shared<muster::wire::Codec>();
-    types->add<Take>("take").value();
-    types->add<Quota>("quota").value();
-    muster::TypedNode typed{node, types};
+    muster::TypedNode typed{node};
 
     std::map<std::string, Quota> quotas; // of the users that this node owns
-    const muster::Registration handler = typed.receive<Take>("/user/quota", [&](const Take& take) {
+    const auto take_one = [&](const Take& take) {
         Quota& quota = quotas[take.user];
         if (quota.left > 0) --quota.left;
         return quota; // the reply
-    }).value();
+    };
+    const muster::Registration handler = typed.receive<Take>("/user/quota", take_one).value();
 
     const auto executor = service.runtime().executor();
     tcp::acceptor acceptor{executor, {asio::ip::make_address(node.address().host.value()), client_port}};
@@ -85,8 +84,9 @@ int run_quota(muster::config::Service& service, std::uint16_t client_port) {
 
 int main(int argc, char** argv) {
     std::uint16_t client_port = 7000;
-    muster::config::Program program{.defaults = {{"cluster", "quota"}}, .release_defaults = "0.14"};
+    muster::config::Program program{.defaults = {{"cluster", "quota"}}};
     program.settings.add("client-port", muster::config::integer(client_port, 1, 65535), "Port for clients.");
-    return muster::config::run_service(muster::config::load_or_exit(argc, argv, program),
-                                       [&](muster::config::Service& service) { return run_quota(service, client_port); });
+    return muster::config::run_service(
+        muster::config::load_or_exit(argc, argv, program),
+        [&](muster::config::Service& service) { return run_quota(service, client_port); });
 }

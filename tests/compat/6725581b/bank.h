@@ -1,3 +1,4 @@
+#pragma once
 #include <muster/sharding/actors.hpp>
 
 struct Pay {
@@ -26,7 +27,8 @@ struct Account : muster::DurableActor<Account, Pay, Credit, Refund, GetBalance> 
     } state;
 
     muster::result<long> on(const Pay& pay) {
-        if (pay.cents <= 0 || pay.cents > state.cents) return muster::application_error(402, "cannot pay that");
+        if (pay.cents <= 0 || pay.cents > state.cents)
+            return muster::application_error(402, "cannot pay that");
         state.cents -= pay.cents;
         send<Account>(pay.to, Credit{std::string{key()}, pay.cents});
         return state.cents;

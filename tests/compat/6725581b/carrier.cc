@@ -4,7 +4,8 @@
 
 struct Carrier : muster::GossipTransport {
     void send(const muster::Destination& to, const muster::ClusterMessage& message) noexcept override {
-        if (const auto packet = muster::encode_gossip_packet(to, message)) receive(to.address, packet->bytes());
+        if (const auto packet = muster::encode_gossip_packet(to, message))
+            receive(to.address, packet->bytes());
     }
     void receive(const muster::Address& at, std::span<const std::byte> bytes) {
         const auto packet = muster::decode_gossip_packet(bytes);
