@@ -7,6 +7,7 @@
 #include <boost/asio/deferred.hpp>
 #include <boost/asio/detached.hpp>
 #include <gmock/gmock.h>
+#include <set>
 #ifdef MUSTER_ADDRESS_SANITIZER
 #include <sanitizer/asan_interface.h>
 #endif
@@ -152,6 +153,36 @@ TEST_F(TypedTells, AValueHoldsNothingOfTheOneBefore) {
 }
 
 #ifdef MUSTER_ADDRESS_SANITIZER
+struct UnnumberedOrder {
+    static constexpr auto manifest = "numbered-order";
+    std::string item;
+};
+struct NumberedOrder {
+    static constexpr auto manifest = "numbered-order";
+    static inline long last_id = 0;
+    std::string item;
+    long id = ++last_id;
+};
+static_assert(detail::PlainValue<NumberedOrder>::value);
+
+TEST_F(TypedTells, EachMessageOfAnOlderReleaseComputesTheInitialValueOfAnAppendedField) {
+    start();
+    const auto note = [&](const NumberedOrder& order) { got.push_back(std::to_string(order.id)); };
+    const auto note_later = [&](const NumberedOrder& order) -> boost::asio::awaitable<void> {
+        note(order);
+        co_return;
+    };
+    const auto expect_distinct_ids = [&](const auto& handler) {
+        got.clear();
+        const auto actor = TypedNode{node(1)}.receive<NumberedOrder>(path, handler).value();
+        for (int i = 0; i < 20; ++i) TypedNode{node(0)}.try_tell(worker(1), UnnumberedOrder{"tea"}).value();
+        ASSERT_TRUE(received(20));
+        EXPECT_EQ(std::set<std::string>(got.begin(), got.end()).size(), 20U);
+    };
+    expect_distinct_ids(note);
+    expect_distinct_ids(note_later);
+}
+
 TEST_F(TypedTells, AReferenceThatOutlivesItsHandlerIsReportedByAsan) {
     start();
     std::vector<const void*> kept;
