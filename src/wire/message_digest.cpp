@@ -21,14 +21,15 @@
 namespace muster::wire {
 namespace {
 
-/// Further columns are left out of a digest. They still count in the hash of the whole.
-constexpr std::size_t digest_columns_max = 24;
+/// Further columns are not stored. They still count in the hash of the whole. Only a type with that many
+/// fields has more, or a tree of that many nodes.
+constexpr std::size_t digest_columns_max = 65'536;
 constexpr auto enum_number_marker = static_cast<char>(detail::EnumCodec<Shape::Kind>::number_marker);
 
 struct MessageDigest {
     std::uint64_t paths = 0; ///< the sum of all
     std::uint64_t whole = 0;
-    std::map<std::uint32_t, std::uint32_t> columns{};
+    std::map<std::uint32_t, std::uint32_t> columns{}; ///< sums, by the low bits of their names
 };
 
 /// The finalizer of SplitMix64, over two numbers whose order counts.
@@ -161,12 +162,16 @@ public:
     /// Throws Failure.
     MessageDigest run() && {
         MessageDigest digest{.whole = visit(shape_.root(), root_, {})};
+        std::vector<std::uint32_t> ambiguous; // another build may have only one of the two columns
         for (const auto& [path, column] : columns_) {
             const std::uint64_t name = digest_mix(path, column.class_form);
             digest.paths += name;
-            if (column.has_values && digest.columns.size() < digest_columns_max)
-                digest.columns[static_cast<std::uint32_t>(name)] = static_cast<std::uint32_t>(column.sum);
+            if (!column.has_values) continue;
+            const auto [entry, is_new] = digest.columns.emplace(static_cast<std::uint32_t>(name),
+                                                                static_cast<std::uint32_t>(column.sum));
+            if (!is_new) ambiguous.push_back(entry->first);
         }
+        for (const std::uint32_t name : ambiguous) digest.columns.erase(name);
         return digest;
     }
 
@@ -261,8 +266,9 @@ std::optional<MessageDigest> make_digest(MessageReader reader, std::string_view 
 } // namespace
 
 std::string digest_of_message(MessageReader reader, std::string_view message) {
-    const auto digest = make_digest(reader, message);
+    auto digest = make_digest(reader, message);
     if (!digest) return {};
+    while (digest->columns.size() > digest_columns_max) digest->columns.erase(digest->columns.begin());
     std::string bytes;
     append_big_endian<std::uint64_t>(bytes, digest->paths);
     append_big_endian<std::uint64_t>(bytes, digest->whole);

@@ -17,7 +17,7 @@ struct MessageReader {
     void (*load)(IArchive&) = nullptr; ///< detail::load_and_discard; null if the shape is unknown
 };
 
-/// At most 208 bytes, and empty if the shape does not describe the message.
+/// 16 bytes and 8 for each field, up to 512 KiB. Empty if the shape does not describe the message.
 std::string digest_of_message(MessageReader reader, std::string_view message);
 
 /// True only if `message` is certainly not the one that has `digest`. Either build may have made that.

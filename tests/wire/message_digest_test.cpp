@@ -73,6 +73,61 @@ TEST(MessageDigest, AnAppendedFieldDoesNotCountWhicheverSenderOrHostHasIt) {
     expect_only_common_fields_to_count<NewPay, NewPay>();
 }
 
+/// Each field that is set adds a path, so the hash of the whole cannot be compared.
+struct Patch {
+    using Field = std::optional<long>;
+    using Ten = std::tuple<Field, Field, Field, Field, Field, Field, Field, Field, Field, Field>;
+    std::tuple<Ten, Ten, Ten, Ten, Ten> fields;
+};
+struct NewPatch {
+    decltype(Patch::fields) fields;
+    long fee = 0;
+};
+
+TEST(MessageDigest, EveryFieldOfAWideTypeCounts) {
+    const Patch first{};
+    Patch other;
+    const auto set = [&](Patch::Field& field) {
+        field = 7;
+        EXPECT_TRUE(is_refused<Patch>(first, other));
+        EXPECT_TRUE(is_refused<Patch>(other, first));
+        EXPECT_TRUE((is_refused<Patch, NewPatch>(first, NewPatch{other.fields, 1})));
+        EXPECT_FALSE((is_refused<Patch, NewPatch>(other, NewPatch{other.fields, 1})));
+        field.reset();
+    };
+    const auto set_each = [&](Patch::Ten& ten) {
+        std::apply([&](auto&... field) { (set(field), ...); }, ten);
+    };
+    std::apply([&](auto&... ten) { (set_each(ten), ...); }, other.fields);
+}
+
+template <class... Appended>
+struct Branch;
+template <>
+struct Branch<> {
+    std::unique_ptr<Branch> left, right;
+};
+template <>
+struct Branch<long> {
+    std::unique_ptr<Branch> left, right;
+    long weight = 1;
+};
+template <class Tree>
+Tree full_tree(int depth) {
+    Tree tree;
+    if (depth == 0) return tree;
+    tree.left = std::make_unique<Tree>(full_tree<Tree>(depth - 1));
+    tree.right = std::make_unique<Tree>(full_tree<Tree>(depth - 1));
+    return tree;
+}
+
+/// Among so many columns, some have the same name.
+TEST(MessageDigest, OfALargeTreeIsLimitedAndAcceptsItsRetryFromAnotherBuild) {
+    const std::string digest = wire::digest_of_message(host<Branch<>>(), payload(full_tree<Branch<>>(15)));
+    EXPECT_EQ(digest.size(), 16U + 512U * 1024U);
+    EXPECT_FALSE(wire::is_other_message(digest, host<Branch<long>>(), payload(full_tree<Branch<long>>(15))));
+}
+
 struct Tables {
     std::unordered_map<int, std::string> map;
     std::unordered_multiset<int> bag;
