@@ -110,7 +110,7 @@ result<void> ShapeDirectory::append_own(std::span<const Declaration> group, std:
         more.bytes += encoded.emplace_back(encode_declaration(declaration, relay)).size();
     if (!has_room(own_, group.front().key, relay, more))
         return Error{Errc::limit_reached, "type " + group.front().type_name,
-                     relay == 0 ? "a node sends at most 4096 types with 256 KiB of shapes, and at most 64 "
+                     relay == 0 ? "a node sends at most 4096 types with 8 MiB of shapes, and at most 64 "
                                   "under one manifest"
                                 : "this node has forwarded too many different shapes; restart it"};
 
@@ -120,6 +120,8 @@ result<void> ShapeDirectory::append_own(std::span<const Declaration> group, std:
         log_ += encoded[i];
         log_bytes_.store(log_.size(), std::memory_order_release);
     }
+    if (std::max(own_.written.bytes, own_.relayed.bytes) <= share_bytes_max_of_0_15)
+        log_bytes_for_0_15_.store(log_.size(), std::memory_order_release);
     return {};
 }
 
@@ -176,9 +178,9 @@ result<std::uint8_t> ShapeDirectory::relay(std::string_view key, detail::Message
     return number;
 }
 
-std::string ShapeDirectory::log_from(std::size_t offset) const {
+std::string ShapeDirectory::log_from(std::size_t offset, std::size_t count) const {
     const std::scoped_lock lock{mutex_};
-    return log_.substr(offset);
+    return log_.substr(offset, count);
 }
 
 // --- the logs of peers

@@ -29,8 +29,11 @@ class ShapeDirectory final : public detail::ShapeCheck {
 public:
     /// A log has this much room for the node's own types, and as much again for those that it relays. So no
     /// peer can keep a node from declaring its own.
-    static constexpr std::size_t share_bytes_max = std::size_t{256} << 10;
     static constexpr std::size_t share_records_max = 4096;
+    /// A struct of 100 fields takes about 2 KiB.
+    static constexpr std::size_t share_bytes_max = share_records_max * 2048;
+    /// A node of 0.15.0 ends the session of a peer whose log has a larger share.
+    static constexpr std::size_t share_bytes_max_of_0_15 = std::size_t{256} << 10;
     /// Per key. Each is a zero in the sender path of a forwarded tell.
     static constexpr std::uint8_t relays_max = 64;
     /// Types that one node writes under one key.
@@ -58,8 +61,12 @@ public:
 
     /// Of this node's log, which only grows.
     std::size_t log_bytes() const noexcept { return log_bytes_.load(std::memory_order_acquire); }
-    /// `offset` is at most log_bytes().
-    std::string log_from(std::size_t offset) const;
+    /// Of the beginning of that log, which a node of 0.15.0 accepts. It checks no later type.
+    std::size_t log_bytes_for_0_15() const noexcept {
+        return log_bytes_for_0_15_.load(std::memory_order_acquire);
+    }
+    /// At most `count` bytes. `offset` is at most log_bytes().
+    std::string log_from(std::size_t offset, std::size_t count = std::string::npos) const;
 
     /// Takes a part of the log of `peer`, and skips the bytes that it has. Errors: malformed, and
     /// limit_reached if the memory is used up. The record that was refused can then be sent again.
@@ -120,6 +127,7 @@ private:
     const Address self_;
     const Observer observer_;
     std::atomic<std::size_t> log_bytes_{0};
+    std::atomic<std::size_t> log_bytes_for_0_15_{0};
 
     mutable std::mutex mutex_;
     std::string log_;

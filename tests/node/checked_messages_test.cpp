@@ -283,6 +283,37 @@ TEST(CheckedMessagesInProcess, ATellThatDoesNotFitIsNotHandled) {
     EXPECT_THAT(handled, ElementsAre(500));
 }
 
+/// The peer runs this code, so it refuses each tell for which it has got a declaration.
+TEST_F(CheckedMessages, AllOfManyDeclarationsReachAPeerAndOnlyTheFirstReachThePreviousRelease) {
+    options.check = false; // the world does not know the older peer
+    start(2);
+    OlderPeer older{*world, options.config, wire::feature_release_0_16};
+    const auto old_till = ActorAddress::of(older.node.address(), till_path).value();
+    const auto receive = [&](ClusterDaemonHandle& on) {
+        const auto note = [this](const EditedOrder& order) { handled.push_back(order.fee); };
+        return TypedNode{on}.receive<EditedOrder>(till_path, note).value();
+    };
+    const Registration here = receive(node(0));
+    const Registration there = receive(older.node);
+    const auto declare = [&](std::size_t from, int types) {
+        for (int type = 0; type < types; ++type) {
+            const auto names = std::make_shared<wire::Codec>();
+            names->add<Lookup>(std::string(200, 'x') + std::to_string(type)).value();
+            TypedNode{node(from), names}.try_tell(at(from, front_path), Lookup{}).value();
+        }
+    };
+    declare(1, 2000); // twice what 0.15.0 accepts
+    tell(1, at(0), OldOrder{});
+    EXPECT_THAT(dead, testing::Contains("order"));
+    tell(1, old_till, OldOrder{.cents = 7});
+    EXPECT_THAT(handled, ElementsAre(7));
+
+    tell(0, old_till, OldOrder{.cents = 8});
+    declare(0, 2000);
+    tell(0, old_till, OldOrder{.cents = 9});
+    EXPECT_THAT(handled, ElementsAre(7));
+}
+
 struct Tally {
     int right = 0;
     int wrong = 0;

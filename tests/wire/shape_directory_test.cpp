@@ -157,6 +157,29 @@ TEST_F(ShapeDirectories, AFullLogRefusesAFurtherTypeAndIsAcceptedByAPeer) {
     EXPECT_EQ(more.error().code, Errc::malformed);
 }
 
+TEST_F(ShapeDirectories, ALogHoldsAsManyWideTypesAsNarrowOnes) {
+    static const detail::MessageType wide{[] { return std::string{"Wide"}; },
+                                          [] {
+                                              std::string shape = "struct<first:i64";
+                                              for (int field = 0; field < 80; ++field)
+                                                  shape +=
+                                                      ",customer_name" + std::to_string(field) + ":string";
+                                              return shape + ">";
+                                          }};
+    for (std::size_t type = 0; type < ShapeDirectory::share_records_max; ++type) {
+        const std::string key = std::to_string(type);
+        ASSERT_TRUE(writer.shapes.declare({&wide, detail::new_naming(), key, key})) << type;
+    }
+    constexpr std::size_t part = 1024;
+    for (std::size_t at = 0; at < writer.shapes.log_bytes(); at += part)
+        reader.shapes.receive(writer.self, at, writer.shapes.log_from(at, part), true).value();
+    EXPECT_NE(reader.refusal(use<Order>("4095"), writer), "");
+
+    const std::size_t accepted = writer.shapes.log_bytes_for_0_15();
+    EXPECT_LE(accepted, 256U * 1024U);
+    EXPECT_GT(accepted, 254U * 1024U);
+}
+
 TEST_F(ShapeDirectories, ALogThatIsCutAnywhereIsCompletedByItsRepetition) {
     writer.shapes.declare(use<Order>("first")).value();
     writer.shapes.declare(use<Order>()).value();

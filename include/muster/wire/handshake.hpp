@@ -46,6 +46,7 @@ enum Feature : std::uint64_t {
     feature_fair_queues = 1U << 29U,      ///< obeys a PauseRule
     feature_release_0_14 = 1ULL << 32U,   ///< runs 0.14.0 or later
     feature_release_0_15 = 1ULL << 33U,   ///< runs 0.15.0 or later
+    feature_release_0_16 = 1ULL << 34U,   ///< runs 0.16.0 or later
 };
 /// Bits 18 to 20, 23, 25, 27, 28, 30 and 31, each of which says that a node has at least a certain release.
 /// Nothing here reads them, but 0.14.0 does.
@@ -56,7 +57,7 @@ inline constexpr std::uint64_t features_known =
     feature_traces | feature_sessions | feature_votes | feature_cluster_identity | feature_bootstrap |
     feature_compact_tells | feature_non_voting | feature_metadata_gossip | feature_lease_grants |
     feature_down_notices | feature_shortage_notices | feature_fair_queues | features_of_earlier_releases |
-    feature_release_0_14 | feature_release_0_15;
+    feature_release_0_14 | feature_release_0_15 | feature_release_0_16;
 /// A peer that lacks one of these is refused (protocol.md §5.9). feature_interned_tells is not among them,
 /// because a node withdraws it while it is short of memory for texts.
 inline constexpr std::uint64_t features_required =

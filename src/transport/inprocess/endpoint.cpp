@@ -254,10 +254,10 @@ TellResult InProcessEndpoint::accept_tell(InProcessEndpoint& from, const Tell& t
 void InProcessEndpoint::copy_shapes(const UniqueAddress& from, const wire::ShapeDirectory& theirs) const {
     const std::shared_ptr<wire::ShapeDirectory> ours = shapes();
     if (!ours || ours.get() == &theirs) return;
-    const std::size_t known = ours->received_bytes(from);
+    constexpr std::size_t step_bytes = std::size_t{64} << 10; // receive() is slow for longer parts
     // The nodes of one process share their types, so their logs stay far below the limit of the memory.
-    if (known < theirs.log_bytes())
-        static_cast<void>(ours->receive(from, known, theirs.log_from(known), true));
+    for (std::size_t known = 0; (known = ours->received_bytes(from)) < theirs.log_bytes();)
+        if (!ours->receive(from, known, theirs.log_from(known, step_bytes), true)) return;
 }
 
 void InProcessEndpoint::deliver_tell(const Tell& tell, const UniqueAddress& from,

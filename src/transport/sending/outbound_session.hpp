@@ -86,7 +86,7 @@ private:
     struct Stream;
     void connect(SendBatch& batch);
     std::size_t refill(wire::Lane lane, LaneQueue& queue);
-    void add_shapes(SendBatch& batch);
+    bool add_shapes(SendBatch& batch);
     void add_segment(wire::Lane lane, SendBatch& batch);
     Violation resumed(const wire::Resumed& reply);
     Violation take_rule(const wire::SessionFrame& frame);
