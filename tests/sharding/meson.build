@@ -23,7 +23,7 @@ test('actors', executable('muster-actor-tests',
   protocol: 'gtest', suite: 'sharding', priority: 10)
 test('durable', executable('muster-durable-tests',
     files('actors/durable_test.cpp', 'actors/life_cycle_test.cpp',
-          'actors/state_shapes_test.cpp', 'actors/rollouts_test.cpp', 'actors/message_shapes_test.cpp',
+          'actors/state_shapes_test.cpp', 'actors/rollouts_test.cpp', 'actors/state_graphs_test.cpp', 'actors/message_shapes_test.cpp',
           'actors/entity_shapes_test.cpp', 'actors/edited_messages_test.cpp',
           'actors/queue/fan_in_test.cpp', 'actors/queue/lost_commits_test.cpp', 'actors/queue/wrong_clocks_test.cpp',
           'actors/queue/pass_test.cpp', 'actors/queue/send_intake_test.cpp', 'actors/queue/kept_replies_test.cpp',

@@ -6,6 +6,7 @@
 #include "base/what_of.hpp"
 #include "entities/runtime/common/encoded.hpp"
 #include "entities/shards/activity/operator_text.hpp"
+#include "wire/object_table.hpp"
 #include "wire/shared_links.hpp"
 #include <boost/json/parse.hpp>
 
@@ -58,6 +59,9 @@ void StatePrinter::print(std::optional<std::string> state, bool is_checked,
     if (!state || !as_json_) return done({});
     if (!is_checked)
         return done({.error = "it may have an incompatible shape; send the key a message first"});
+    // show_state_as_json would follow every pointer, on the node's loop.
+    if (wire::has_object_table(shape_, *state))
+        return done({.error = "its shared_ptrs form a graph that is too large or too deep to print"});
     if (auto unlinked = wire::without_links(shape_, *state)) state = std::move(unlinked->bytes);
     auto json = checked_json(as_json_, *state);
     if (json || json.error() != Errc::mismatch) return done(outcome_of(std::move(json)));
