@@ -50,7 +50,8 @@ void EntityContext::remind_every(std::string_view name, const Message& message,
 ///
 /// - For each of `Messages`, `on(Message)`. It returns the message's Reply, a result of that, or an awaitable
 ///   of either. To reply later it is `void on(Message, ReplyTo<Reply>)`.
-/// - Optionally `state`, a value that Serializer takes. It moves with the entity, and save() stores it.
+/// - Optionally `state`, a value that Serializer takes. It moves with the entity. With a store, save() and
+///   each graceful stop write it (ActorOptions::store).
 /// - Optionally `on_start(StartReason)` and `on_stop(StopReason)`, which return void or awaitable<void>.
 /// - Optionally `result<State> on_unreadable_state(std::span<const std::byte>)`, which converts a state that
 ///   is incompatible, and `static std::string show_state_as_json(const State&)` for `muster entity show`.

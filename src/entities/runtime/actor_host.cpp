@@ -317,7 +317,7 @@ void ActorHost::close(Shard shard, UniqueFunction<void()> done) {
 void ActorHost::close_cells(Shard shard, UniqueFunction<void()> done) {
     Hosted& hosted = shards_[shard];
     const bool has_lease = loop().has_lease();
-    if (!has_lease && hosted.cells > 0 && context().options.save_interval)
+    if (!has_lease && hosted.cells > 0 && std::ranges::any_of(cells_of(hosted), &Cell::has_unsaved_state))
         context().note_unsaved({Errc::timed_out, {}, "the node's lease has expired"});
     if (!hosted.is_active && hosted.table && has_unsaved(*hosted.table))
         context().note_unsaved({Errc::closed, {}, "the last host stopped during its move"});

@@ -44,7 +44,7 @@ public:
     /// Destroys the shard's entities as they are.
     void discard(Shard shard, const Error& why);
 
-    /// Whether a key that has not started holds a state that save_interval could not write.
+    /// Whether a key that has not started holds a state that its last stop could not write.
     static bool has_unsaved(EntityTable& table);
 
     Lender& lender() noexcept { return lender_; }

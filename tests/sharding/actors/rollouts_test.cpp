@@ -159,7 +159,7 @@ TEST_F(Rollouts, ACanaryThatOnlyReadsLeavesNoTrace) {
 
 TEST_F(Rollouts, AShapeIsRecordedBeforeAnUnsavedStateIsHandedOver) {
     auto first = Actors<Wallet<First>>::start(world[add_node()].daemon(), options, false).value();
-    ASSERT_TRUE(set(first, "500"));
+    ASSERT_TRUE(get(first)); // a changed state would be saved
     EXPECT_THAT(recorded(), IsEmpty());
     const auto swapped = deploy<Wallet<Swapped>>();
     EXPECT_THAT(recorded(), ElementsAre(shape_of<First>()));
@@ -173,7 +173,7 @@ TEST_F(Rollouts, IfThatFailsTheStateStillMovesAndIsChecked) {
             step();
     }});
     auto first = Actors<Wallet<First>>::start(world[add_node()].daemon(), options, false).value();
-    ASSERT_TRUE(set(first, "500"));
+    ASSERT_TRUE(get(first)); // a changed state would be saved
     const auto swapped = deploy<Wallet<Swapped>>();
     EXPECT_EQ(total("sharding.key.save_failed"), 0);
     EXPECT_THAT(recorded(), IsEmpty());

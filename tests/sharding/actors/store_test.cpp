@@ -413,18 +413,189 @@ TEST_F(Stored, WithAnIntervalOnlyAChangedStateIsSavedAndAlsoAtEveryStop) {
     EXPECT_EQ(calls[Kind::Save], 4);
 }
 
-TEST_F(Stored, WithoutAnIntervalOnlySaveWritesAndItWritesTheStateAsItIs) {
-    options.idle_timeout = 1s;
-    define("half", [](Probe& self) {
+/// No type here has a save_interval, unless a test sets it.
+class SaveAtStop : public Stored {
+protected:
+    SaveAtStop() {
+        define("quit", [](Probe& self) { self.passivate(); });
+        define("half", [](Probe& self) {
+            self.state += 'h';
+            throw std::runtime_error{"told to throw"};
+        });
+    }
+};
+
+TEST_F(SaveAtStop, EachKindOfPassivationKeepsTheChanges) {
+    options.idle_timeout = 60s;
+    options.entities_max = 2;
+    form(1);
+    ASSERT_TRUE(add("quits", "q") && run("quits", "quit"));
+    ASSERT_TRUE(add("evicted", "e") && add("idle", "i") && add("other", "o"));
+    EXPECT_EQ(stored("quits"), "q");
+    EXPECT_EQ(stored("evicted"), "e");
+    EXPECT_EQ(stored("idle"), std::nullopt);
+    run_for(90s);
+    EXPECT_EQ(scripts.living["idle"], 0);
+    EXPECT_EQ(state_of("idle"), "i");
+}
+
+TEST_F(SaveAtStop, AMoveAndTheLeaveOfTheLastHostKeepTheChangesWithThoseOfOnStop) {
+    scripts.on_stop = [](Probe& self, StopReason) -> awaitable<void> {
+        self.state += '.';
+        co_return;
+    };
+    form(2);
+    const std::string key = key_on(1);
+    ASSERT_TRUE(add(key, "1") && leave(1));
+    EXPECT_EQ(stored(key), "1.");
+    ASSERT_TRUE(add(key, "2") && leave(2));
+    EXPECT_EQ(stored(key), "1.2.");
+}
+
+TEST_F(SaveAtStop, AnUnchangedStateIsNotWritten) {
+    form(2);
+    const std::string read = key_on(1);
+    const std::string saved = key_on(1, 1);
+    ASSERT_TRUE(add(read, "") && run(saved, "save") && leave(1));
+    ASSERT_TRUE(run(read, "quit") && run(saved, "quit") && add(saved, "") && leave(2));
+    EXPECT_EQ(calls[Kind::Save], 1);
+    EXPECT_FALSE(row(read));
+}
+
+TEST_F(SaveAtStop, AnErasedStateIsNotWritten) {
+    scripts.by_name["erase"] = [](Probe& self) -> awaitable<result<std::string>> {
+        co_await self.erase();
+        co_return self.state += "late";
+    };
+    form(1);
+    ASSERT_TRUE(run("a", "save") && add("a", "x") && run("a", "erase") && leave(1));
+    EXPECT_EQ(stored("a"), std::nullopt);
+}
+
+TEST_F(SaveAtStop, NoHalfOfATurnIsWrittenAndTheLossIsLogged) {
+    options.turn_timeout = 1s;
+    define_nap(1h);
+    scripts.on_stop = [](Probe& self, StopReason) -> awaitable<void> {
+        if (self.key() != "hook") co_return;
         self.state += 'h';
         throw std::runtime_error{"told to throw"};
-    });
+    };
+    form(1);
+    for (const char* key : {"coroutine", "plain", "timeout", "hook"})
+        ASSERT_TRUE(run(key, "save") && add(key, "x"));
+    ASSERT_FALSE(run("coroutine", "half") || add("plain", "throw") || run("timeout", "nap"));
+    for (const std::string key : {"coroutine", "plain", "timeout", "hook"}) {
+        ASSERT_TRUE(run(key, "quit"));
+        EXPECT_EQ(state_of(key), "s") << key;
+    }
+    EXPECT_THAT(logged("sharding.key.unsaved"), HasSubstr("key=coroutine"));
+}
+
+TEST_F(SaveAtStop, ASaveAfterAThrownTurnWritesTheStateAsItIsAndLaterChangesAreKept) {
     form(1);
     ASSERT_FALSE(run("a", "half"));
-    ASSERT_TRUE(run("a", "save"));
-    ASSERT_TRUE(add("a", "draft"));
-    run_for(2s);
-    EXPECT_EQ(state_of("a"), "hs");
+    ASSERT_TRUE(run("a", "save") && add("a", "x") && run("a", "quit"));
+    EXPECT_EQ(state_of("a"), "hsx");
+}
+
+TEST_F(SaveAtStop, ATurnThatThrowsDuringTheSaveOfAnotherCountsAsLater) {
+    std::vector<UniqueFunction<void()>> steps;
+    form(1);
+    store->set_hooks(
+        {.schedule = [&](const MemoryEntityStore::Call& call, auto, UniqueFunction<void()> step) {
+            is_save(call) && steps.empty() ? steps.push_back(std::move(step)) : step();
+        }});
+    const auto saved = send("a", with<Do>("save"));
+    run_for(100ms);
+    ASSERT_FALSE(await(send("a", with<DoBeside>("half"))));
+    steps.at(0)();
+    ASSERT_TRUE(await(saved) && run("a", "quit"));
+    EXPECT_EQ(state_of("a"), "s");
+    store->set_hooks({});
+}
+
+TEST_F(SaveAtStop, ATurnThatReturnsAnErrorOrThrowsWithNothingUnsavedCostsNoChange) {
+    scripts.by_name["refuse"] = [](Probe&) -> awaitable<result<std::string>> {
+        co_return application_error(1, "no");
+    };
+    form(1);
+    ASSERT_FALSE(add("a", "throw"));
+    ASSERT_TRUE(add("a", "x"));
+    ASSERT_FALSE(run("a", "refuse"));
+    ASSERT_TRUE(run("a", "quit"));
+    EXPECT_EQ(state_of("a"), "x");
+}
+
+TEST_F(SaveAtStop, AConstHandlerThatThrowsCostsNoChange) {
+    struct Reader : Actor<Reader, Add, Later> {
+        std::string on(const Add& add) { return state += add.text; }
+        std::string on(Later /*message*/) const { throw std::runtime_error{state}; }
+        std::string state;
+    };
+    const auto readers = Actors<Reader>::start(world[add_node()].daemon(), options).value();
+    ASSERT_TRUE(ask(readers, "a", with<Add>("x")));
+    ASSERT_FALSE(ask(readers, "a", Later{}));
+    ASSERT_TRUE(leave(0));
+    EXPECT_EQ(stored("a"), "x");
+}
+
+TEST_F(SaveAtStop, TheHalfOfATurnMovesButNoLaterHostWritesIt) {
+    form(3);
+    const std::string key = key_on(1);
+    ASSERT_TRUE(run(key, "save"));
+    ASSERT_FALSE(run(key, "half"));
+    for (const char* state : {"shx", "shxx"}) {
+        ASSERT_TRUE(leave(owner_of(key).value()));
+        EXPECT_EQ(add(key, "x").value(), state);
+    }
+    ASSERT_TRUE(leave(owner_of(key).value()));
+    EXPECT_EQ(stored(key), "s");
+}
+
+TEST_F(SaveAtStop, WithAnIntervalAThrownTurnPreventsNoSave) {
+    options.save_interval = 1h;
+    form(1);
+    ASSERT_FALSE(run("a", "half"));
+    ASSERT_TRUE(run("a", "quit"));
+    EXPECT_EQ(state_of("a"), "h");
+}
+
+TEST_F(SaveAtStop, TheChangesWaitForAStoreThatIsAwayAlsoAcrossAMove) {
+    options.idle_timeout = 1s;
+    form(2);
+    const std::string key = key_on(1);
+    ASSERT_TRUE(add(key, "x"));
+    faults[Kind::Save] = faults[Kind::Load] = Fault::Unreachable;
+    run_for(20s);
+    ASSERT_TRUE(leave(1));
+    run_for(20s);
+    faults.clear();
+    run_for(10s);
+    EXPECT_EQ(stored(key), "x");
+    EXPECT_EQ(types.at(2).group().status().entities, 0U);
+}
+
+TEST_F(SaveAtStop, WithoutTheStoreOnlyAChangedStateFailsTheLeaveOfTheLastHost) {
+    for (const std::string change : {"", "x"}) {
+        faults.clear();
+        const std::size_t node = add_host();
+        ASSERT_TRUE(settle() && await(send("a", with<Add>(change), node)));
+        faults[Kind::Save] = Fault::Unreachable;
+        EXPECT_EQ(leave(node).has_value(), change.empty());
+    }
+}
+
+TEST_F(SaveAtStop, AReminderWritesNoState) {
+    scripts.by_name["remind"] = [](Probe& self) -> awaitable<result<std::string>> {
+        const auto message = with<Add>("r");
+        co_await self.remind("r", message, 1s);
+        co_return "";
+    };
+    form(1);
+    ASSERT_TRUE(run("a", "remind"));
+    run_for(5s);
+    EXPECT_EQ(state_of("a"), "r");
+    EXPECT_EQ(stored("a"), std::nullopt);
 }
 
 TEST_F(Stored, AStateThatCannotBeSavedAtAStopIsKeptUntilItCan) {

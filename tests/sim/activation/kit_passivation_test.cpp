@@ -45,12 +45,12 @@ TEST_F(KitPassivation, StopsOneKeyAsIdleAndSaysWhetherItWasInMemory) {
     EXPECT_EQ(kit.ask<DurableVisitor>("b", Get{}).value(), 2);
 }
 
-TEST_F(KitPassivation, DropsTheUnsavedStateOfASingleton) {
+TEST_F(KitPassivation, SavesTheStateOfASingleton) {
     EntityKit kit;
     kit.start_singleton<PlainVisitor>({.name = "visitor"}, &stops);
     kit.ask_singleton<PlainVisitor>(Add{5}).value();
     EXPECT_TRUE(kit.passivate<PlainVisitor>());
-    EXPECT_EQ(kit.ask_singleton<PlainVisitor>(Add{1}).value(), 1);
+    EXPECT_EQ(kit.ask_singleton<PlainVisitor>(Add{1}).value(), 6);
 }
 
 TEST_F(KitPassivation, AfterEveryTurnKeepsOnlyWhatIsStoredAlsoAfterACrash) {
@@ -61,7 +61,8 @@ TEST_F(KitPassivation, AfterEveryTurnKeepsOnlyWhatIsStoredAlsoAfterACrash) {
         if (round == 3) kit.crash_host_of<DurableVisitor>("a");
         EXPECT_EQ(kit.ask<DurableVisitor>("a", Get{}).value(), 1);
         EXPECT_EQ(kit.ask<DurableVisitor>("a", Add{1}).value(), round);
-        EXPECT_EQ(kit.ask<PlainVisitor>("a", Add{1}).value(), 1);
+        EXPECT_EQ(kit.ask<PlainVisitor>("a", Add{1}).value(), round);
+        EXPECT_EQ(kit.ask<PlainVisitor>("a", Get{}).value(), 1);
     }
 }
 

@@ -24,9 +24,9 @@ Error fenced_entity_error() {
     return {Errc::fenced, {}, "a later owner has claimed this key in the store, so the entity has stopped"};
 }
 
-/// Changes under save_interval are lost to a later owner.
+/// Unsaved changes are lost to a later owner.
 void report_fenced_state(const ActorContext& context, std::string_view key) {
-    context.report(Trouble::KeyLost, key, "save_interval", fenced_entity_error());
+    context.report(Trouble::KeyLost, key, "save", fenced_entity_error());
     context.note_unsaved(fenced_entity_error());
 }
 
@@ -100,6 +100,11 @@ bool Cell::is_idle() const noexcept {
         return pending_ && !is_borrowed() && !has_letters() && pending_->inheritance &&
                !pending_->inheritance->starts_at_once;
     return is_at_rest() && turns_ == 0 && !(timers_ && timers_->keep_alive());
+}
+
+bool Cell::has_unsaved_state() const noexcept {
+    if (pending_ && pending_->inheritance && pending_->inheritance->is_unsaved) return true;
+    return actor() && saving().has_unsaved_state();
 }
 
 bool Cell::may_release_claim() {
@@ -317,6 +322,7 @@ void Cell::run_handler(const detail::ActorHandler& handler, Incoming& message, O
         handler.start(*actor(), payload_of(message.payload), call).valid();
     } catch (...) {
         thrown = std::current_exception();
+        if (handler.access != detail::StateAccess::Reads) saving().note_thrown_turn();
         // A ReplyTo may have taken the ask of `call`.
         Call again{context(), key(), message};
         (call.transaction ? call : again).report(Trouble::TurnFailed, error_of_thrown(thrown));
@@ -391,6 +397,9 @@ void Cell::finish_turn(Turn& turn) {
         outcome.failure = error_of_thrown(turn.thrown);
         if (turn.plan.logs_exception) turn.report(Trouble::TurnFailed, *outcome.failure);
     }
+    if (outcome.failure && turn.access != detail::StateAccess::Reads &&
+        (turn.plan.code == TurnPlan::Code::Handler || turn.plan.code == TurnPlan::Code::StopHook))
+        saving().note_thrown_turn();
     if (turn.checker) [[unlikely]]
         keep_change(turn, {});
     if (turn.transaction)
@@ -599,6 +608,12 @@ boost::asio::awaitable<void> Cell::call_stop_hook() {
 
 /// Takes the state for the next entity, if that gets it or the store needs it.
 boost::asio::awaitable<void> Cell::deactivate() {
+    if (saving().has_thrown() && !life_.is_erased())
+        context().node.log(LogLevel::Warning, "sharding.key.unsaved",
+                           {{"name", context().options.name},
+                            {"key", std::string{key()}},
+                            {"advice", "a turn has thrown since the last save, so the changes since then are "
+                                       "not saved; return an error instead of throwing, or call save()"}});
     const bool saves = saving().saves_at_stop();
     if (life_.stop != LifeCycle::Stop::Move && !saves) co_return;
     ShapeRegistry& shapes = *context().shapes;
@@ -630,6 +645,7 @@ void Cell::pass_state_to(Inheritance& next, std::string state) {
     next.is_stored = saving().has_committed_state();
     state_.note_hand_over(*this, next);
     next.is_unsaved = saving().saves_at_stop() && saving().is_unsaved(state);
+    next.has_thrown = saving().has_thrown();
     next.state = std::move(state);
 }
 

@@ -33,6 +33,8 @@ public:
     /// Without an entity, a state or a letter.
     bool is_vacant() const noexcept { return life_.is_inactive() && !pending_; }
     bool is_borrowed() const noexcept { return pending_ && pending_->borrow; }
+    /// Whether destroying it would lose changes that its stop would save.
+    bool has_unsaved_state() const noexcept;
     /// Whether a message was handled since the last call.
     bool take_use() noexcept;
     void on_shard_closing();

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// ManualSaving: the Saving of an Actor with a store. Each call of the entity writes at once, and
-/// ActorOptions::save_interval writes a changed state later (guide/persistence.md).
+/// ManualSaving: the Saving of an Actor with a store (guide/persistence.md). Each call of the entity writes
+/// at once. A changed state is also written after ActorOptions::save_interval, and when the entity stops.
+/// Without that option, only save() writes a state that may hold half of a turn.
 #include "row_saving.hpp"
 
 namespace muster::sharding {
@@ -24,6 +25,7 @@ public:
     void begin_turn(Call& /*call*/) override {}
     void end_turn(Call& /*call*/, detail::StateAccess /*access*/, bool /*has_thrown*/,
                   bool /*is_from_sender*/) override {}
+    void note_thrown_turn() noexcept override;
     void note_turn(bool is_use) override;
 
     boost::asio::awaitable<void> save(EntityPort& entity) override;
@@ -32,6 +34,7 @@ public:
     boost::asio::awaitable<void> cancel_reminder(EntityPort& entity, std::string name) override;
 
     bool saves_at_stop() const noexcept override;
+    bool has_thrown() const noexcept override { return has_thrown_; }
     bool has_unsaved_state() const noexcept override;
     bool is_unsaved(std::string_view state) const override;
     boost::asio::awaitable<void> save_at_stop(std::string state) override;
@@ -59,6 +62,8 @@ private:
     boost::asio::awaitable<void> save_and_write(std::optional<ReminderChange> change, bool saves);
     boost::asio::awaitable<void> change_reminder(ReminderChange change);
     boost::asio::awaitable<void> set_start_reminder(ReminderMessage reminder);
+    std::uint64_t current_digest() const noexcept;
+    bool saves_by_interval() const noexcept;
     void plan_save();
 
     /// ActorOptions::save_interval.
@@ -67,7 +72,8 @@ private:
     std::uint64_t digest_ = 0; ///< of the stored state; 0 if that is unknown
     std::unique_ptr<Alarm> save_alarm_;
     Interval interval_ = Interval::Idle;
-    bool is_saving_ = false; ///< because an interval is over
+    bool is_saving_ = false;  ///< because an interval is over
+    bool has_thrown_ = false; ///< as Saving::has_thrown()
 };
 
 } // namespace muster::sharding

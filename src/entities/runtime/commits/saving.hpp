@@ -84,6 +84,8 @@ public:
     virtual bool answers_repetition(const Incoming& ask, std::string_view idempotency_key) = 0;
     virtual void begin_turn(Call& call) = 0;
     virtual void end_turn(Call& call, detail::StateAccess access, bool has_thrown, bool is_from_sender) = 0;
+    /// A handler or on_stop that may change the state has thrown, or has timed out.
+    virtual void note_thrown_turn() noexcept {}
     /// After on_start, and after each message. A use keeps the entity in memory.
     virtual void note_turn(bool is_use) = 0;
 
@@ -102,7 +104,9 @@ public:
 
     // --- deactivation
 
-    /// Whether the state is written when the entity stops, as with ActorOptions::save_interval.
+    /// A turn has thrown since the last save, and so the state is not written when the entity stops.
+    virtual bool has_thrown() const noexcept { return false; }
+    /// Whether a changed state is written when the entity stops.
     virtual bool saves_at_stop() const noexcept { return false; }
     /// For one that does: whether the store lacks the entity's state, or these bytes, and their write.
     virtual bool has_unsaved_state() const noexcept { return false; }

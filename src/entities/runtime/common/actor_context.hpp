@@ -69,6 +69,8 @@ struct ActorContext {
     std::uint16_t index_of(const detail::ActorHandler& handler) const noexcept {
         return static_cast<std::uint16_t>(&handler - type.handlers.data());
     }
+    /// Whether its entities write their changed states when they stop.
+    bool saves_at_stop() const noexcept { return storage && type.state_of && !type.is_durable; }
     static Error unknown(std::string_view manifest);
     Error lacks_state() const;
 

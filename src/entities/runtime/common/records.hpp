@@ -116,7 +116,7 @@ struct Inheritance {
     bool has_state = false;
     std::string state{};
     std::uint64_t version = 0; ///< of the last write to the store that was attempted
-    bool is_unsaved = false;   ///< ActorOptions::save_interval is owed a write
+    bool is_unsaved = false;   ///< the write at its stop has failed, or is still to come
     bool is_lost = false;
     bool starts_at_once = false;
     std::vector<TimerRecord> timers{};
@@ -127,6 +127,8 @@ struct Inheritance {
     bool is_durable = false;     ///< a DurableActor has left it; 0.14.0 does not say so
     bool is_stored = false;      ///< that entity's row had a state
     KnownRow known_row{};
+    /// Saving::has_thrown(). Absent from a host of 0.15.0, which saves at a stop only with a save_interval.
+    std::optional<bool> has_thrown{};
 
     template <class Archive>
     void serialize(Archive& archive, unsigned format) {
@@ -136,6 +138,7 @@ struct Inheritance {
         if (format >= 2) serialize_fields(archive, shape_tag, shape);
         if (format >= 3) serialize_fields(archive, is_durable, is_stored);
         if (format >= 4) serialize_fields(archive, known_row.version, known_row.digest);
+        if (format >= 5) serialize_fields(archive, has_thrown);
     }
 };
 
@@ -395,7 +398,7 @@ result<Record> decode_record(std::string_view bytes);
 
 BOOST_CLASS_VERSION(muster::sharding::EntityLetter, 1)
 BOOST_CLASS_VERSION(muster::sharding::TimerRecord, 1)
-BOOST_CLASS_VERSION(muster::sharding::Inheritance, 4)
+BOOST_CLASS_VERSION(muster::sharding::Inheritance, 5)
 BOOST_CLASS_VERSION(muster::sharding::ReminderRecord, 4)
 BOOST_CLASS_VERSION(muster::sharding::BeatRecord, 2)
 BOOST_CLASS_VERSION(muster::sharding::ShapeRecord, 1)

@@ -107,7 +107,7 @@ void Lender::drop_all(const Error& why) {
     returns_.clear();
     for (auto& [number, loan] : std::exchange(loans_, {})) {
         context.report(Trouble::KeyLost, loan.name.key, "move", why);
-        if (loan.cell ? context.options.save_interval.has_value() : loan.is_unsaved)
+        if (loan.cell ? static_cast<Cell&>(*loan.cell).has_unsaved_state() : loan.is_unsaved)
             context.note_unsaved(why);
         if (loan.cell) {
             static_cast<Cell&>(*loan.cell).pending().drop_all(why);

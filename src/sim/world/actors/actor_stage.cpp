@@ -12,8 +12,11 @@ ActorHistory::Rules actor_rules_of(const Scenario& scenario, const Scenario::Act
     // A hook that is cancelled drops the waiting tells.
     const bool fails_turns =
         settings.turn_timeout < Scenario::ActorSettings{}.turn_timeout || settings.restarts;
+    // A turn throws if the store fails its call, and then only an interval saves the state.
+    const bool saves_on_stop =
+        settings.save_interval != Duration{} || (settings.has_store && settings.store_failed_permille == 0);
     ActorHistory::Rules rules{.is_graceful = ShardExpectations::of(scenario).is_graceful && !fails_turns,
-                              .saves_on_stop = settings.save_interval != Duration{}};
+                              .saves_on_stop = saves_on_stop};
     if (settings.idle_timeout != Duration{}) rules.idle_timeout = settings.idle_timeout;
     return rules;
 }
