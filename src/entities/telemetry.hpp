@@ -190,6 +190,11 @@ constexpr LogRow entities_log_codes[] = {
      "error",
      "this host takes no shards, because [stored states do not fit it]; `error` names the field"},
     {{"sharding.host.compatible"}, "info", "no such state is left, so it takes shards"},
+    {{"sharding.host.new_site"},
+     "error",
+     "this host takes no shards, because its data center has never hosted the type `name`, of which the data "
+     "center `default` has stored entities; `rename` and `start_empty` hold the SQL for either choice"},
+    {{"sharding.host.site_admitted"}, "info", "that refusal has ended"},
     {{"sharding.shapes.changed"},
      "warning",
      "an operator has [changed a type's shapes]; the tag is in `forgotten` or `assumed`"},

@@ -46,6 +46,7 @@ std::string_view schemas() noexcept {
         "properties": {"node": {"$ref": "#/components/schemas/Address"},
           "types": {"type": "array", "items": {"type": "string"}},
           "brokenLinksTo": {"type": "array", "items": {"$ref": "#/components/schemas/Address"}}}},
+      "hostObstacles": {"type": "array", "items": {"type": "string"}},
       "bootstrapWaitsFor": {"type": "string"},
       "bootstrapHolds": {"type": "array", "items": {"$ref": "#/components/schemas/AwaitedNode"}},
       "joinWait": {"type": "object", "required": ["cause", "reason", "advice", "nodes"],

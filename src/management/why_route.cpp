@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /// GET /cluster/why: what the cluster waits for, which members were downed recently, and whether this host
-/// has withdrawn because of a broken link.
+/// has withdrawn because of a broken link, or cannot take the shards of a type.
 ///
 /// A process that was restarted after a crash has not seen its own downing. So the first request in a
 /// converged cluster also asks the oldest other member for its list of downings.
+#include "base/utf8.hpp"
 #include "cluster_json.hpp"
 #include "node/group_reporter.hpp"
 #include "routes.hpp"
@@ -58,15 +59,20 @@ private:
     void report(Responder responder) {
         boost::json::array recent = downings_json(RecentDownings::of(daemon_).list(), runtime_.now().wall);
         const auto groups = sharding::GroupReporter::find(NodeInternals{daemon_});
+        boost::json::array obstacles;
+        for (const Error& obstacle : groups ? groups->obstacles() : std::vector<Error>{})
+            obstacles.emplace_back(to_utf8(obstacle.message()));
         daemon_.not_converged_report(
             [waiting = std::move(responder), state = daemon_.snapshot().state, wait = daemon_.join_wait(),
              withdrawal = groups ? groups->withdrawal() : sharding::WithdrawalReport{},
+             refusals = std::move(obstacles),
              downings = std::move(recent)](const ConvergenceReport& convergence) mutable {
                 boost::json::object why = why_json(convergence, *state);
                 if (wait) why["joinWait"] = join_wait_json(*wait);
                 if (!downings.empty()) why["recentDownings"] = std::move(downings);
                 if (!withdrawal.types.empty())
                     why["withdrawn"] = withdrawn_json(state->self, withdrawal.types, withdrawal.peers);
+                if (!refusals.empty()) why["hostObstacles"] = std::move(refusals);
                 waiting(json_response(why));
             });
     }

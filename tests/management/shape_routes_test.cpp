@@ -74,6 +74,8 @@ TEST_F(ShapeRoutes, TheyRepairAClusterWhoseOnlyHostIsRefused) {
     const auto odometers = host_on(0, false);
     EXPECT_THAT(world.ask(get("/ready", ManagedWorld::write_token)),
                 testing::Pair(500, testing::HasSubstr("written as f64")));
+    EXPECT_THAT(world.ask(get("/cluster/why", ManagedWorld::write_token)),
+                testing::Pair(200, testing::ContainsRegex("hostObstacles.*written as f64")));
     EXPECT_THAT(look("type=odometers"), testing::Pair(200, testing::HasSubstr(own_tag)));
     const std::string assume = "type=odometers&operation=assume-shape&tag=" + own_tag;
     EXPECT_EQ(put(assume, "").first, 401);

@@ -3,7 +3,11 @@
 #include "support.hpp"
 
 #include "base/split_mix64.hpp"
+#include "entities/store/site_statements.hpp"
+#include "queue_calls.hpp"
 #include <fmt/format.h>
+#include <limits>
+#include <muster/log.hpp>
 #include <muster/sharding/memory_entity_store.hpp>
 
 namespace muster::store::test {
@@ -297,6 +301,135 @@ TEST_P(OnDatabase, AListPassesABoundedNumberOfOtherKeys) {
     EXPECT_EQ(key_page(*store, {}), "0:1:0 >149999");
     EXPECT_EQ(key_page(*store, {.from = "149999"}), "z:1:0 ");
     EXPECT_EQ(key_page(*store, {.prefix = "0"}), "0:1:0 ");
+}
+
+/// The SQL that renames the data center "default", or starts a named one empty.
+class SiteSql : public testing::TestWithParam<EngineOf<DatabaseSite>> {
+protected:
+    static KeyClaim claim_in(StoreScope scope, std::string key, std::uint64_t nth_owner = 1) {
+        KeyClaim claim = owner(nth_owner, std::move(key));
+        claim.scope = std::make_shared<const StoreScope>(std::move(scope));
+        return claim;
+    }
+    /// In the data center "default" of the cluster of accounts().
+    static KeyClaim unnamed(std::string key, std::string type = "accounts") {
+        return claim_in({"shop", "default", std::move(type)}, std::move(key));
+    }
+    static KeyClaim named(std::string key, std::string type = "accounts") {
+        return claim_in({"shop", "eu", std::move(type)}, std::move(key));
+    }
+    void put(const KeyClaim& claim, std::string state) {
+        load_now(*store, claim).value();
+        save_now(*store, claim, 1, std::move(state)).value();
+    }
+    SiteStatements statements(const StoreScope& scope = *accounts()) const {
+        return dynamic_cast<const HasSiteStatements&>(*store).site_statements(scope);
+    }
+    /// Of all tables.
+    std::string rows_in(const std::string& hex_of_data_center) {
+        return site->sql(fmt::format("SELECT (SELECT count(*) FROM muster_entities WHERE {0}) + "
+                                     "(SELECT count(*) FROM muster_reminders WHERE {0}) + "
+                                     "(SELECT count(*) FROM muster_replies WHERE {0})",
+                                     "data_center = " + site->bytes_literal(hex_of_data_center)));
+    }
+
+    const std::string default_in_hex = "64656661756c74";
+    std::unique_ptr<DatabaseSite> site = GetParam().make();
+    std::shared_ptr<EntityStore> store = site->open();
+};
+INSTANTIATE_TEST_SUITE_P(Engines, SiteSql, testing::ValuesIn(database_engines()),
+                         testing::PrintToStringParamName());
+
+TEST_P(SiteSql, TheRenameMovesEveryKindOfRow) {
+    const KeyClaim alice = unnamed("alice");
+    ReminderChange send = send_to("alice", send_name('a', 1));
+    send.scope = alice.scope;
+    load_now(*store, alice).value();
+    const TurnChanges changes{.state = "rich",
+                              .reminders = {due_row("r", 5), due_row(reply_name("new"), 900),
+                                            due_row(reply_name("old"), 900), send}};
+    ASSERT_EQ(commit_checked(*store, alice, 1,
+                             {.changes = changes, .shape = 7, .archived_replies = {reply_name("old")}}),
+              "applied");
+    put(unnamed("accounts", "muster.lives"), "life");
+    put(unnamed("accounts", "muster.shapes"), "shapes");
+    const KeyClaim reader = claim_in(*alice.scope, "read", 5);
+    load_in(*store, reader).value();
+    release_now(*store, reader).value();
+    const std::string rows = rows_in(default_in_hex);
+
+    site->sql(statements().rename);
+    EXPECT_EQ(rows_in(default_in_hex), "0");
+    EXPECT_EQ(rows_in("6575"), rows);
+    EXPECT_EQ(entity_row(*store, owner(6)), "v1:rich shape 7, 1 sends, archive");
+    EXPECT_EQ(row_counts(*store), "1 reminders, 1 sends of 1 bytes, 1 replies");
+    EXPECT_THAT(archived_replies(*store, {"old"}), testing::HasSubstr("old"));
+    EXPECT_EQ(state_of(*store, named("accounts", "muster.lives")), "1:life");
+    EXPECT_EQ(state_of(*store, named("accounts", "muster.shapes")), "1:shapes");
+    EXPECT_THAT(load_in(*store, owner(1, "read")), IsFenced());
+}
+
+TEST_P(SiteSql, TheRenameLeavesOtherClustersAndSitesAlone) {
+    const std::vector others{claim_in({"bank", "default", "accounts"}, "alice"),
+                             claim_in({"shop", "us", "accounts"}, "alice")};
+    for (const KeyClaim& other : others) put(other, "theirs");
+    put(unnamed("alice"), "ours");
+    site->sql(statements().rename);
+    for (const KeyClaim& other : others) EXPECT_EQ(state_of(*store, other), "1:theirs");
+    EXPECT_EQ(state_of(*store, owner(1)), "1:ours");
+}
+
+TEST_P(SiteSql, TheRenameKeepsATypeThatHasRunOnlyInTheNamedSite) {
+    put(unnamed("alice"), "rich");
+    put(unnamed("accounts", "muster.shapes"), "shapes");
+    load_now(*store, named("accounts", "muster.shapes")).value(); // as `muster entity shapes` does
+    load_now(*store, unnamed("cart", "carts")).value();
+    put(named("cart", "carts"), "full");
+    for (const char* type : {"muster.lives", "muster.shapes"}) {
+        put(unnamed("carts", type), "old");
+        put(named("carts", type), "new");
+    }
+
+    site->sql(statements().rename);
+    EXPECT_EQ(rows_in(default_in_hex), "0");
+    EXPECT_EQ(state_of(*store, owner(1)), "1:rich");
+    EXPECT_EQ(state_of(*store, named("accounts", "muster.shapes")), "1:shapes");
+    EXPECT_EQ(state_of(*store, named("cart", "carts")), "1:full");
+    EXPECT_EQ(state_of(*store, named("carts", "muster.shapes")), "1:new");
+}
+
+TEST_P(SiteSql, TheRenameChangesNothingIfBothSitesHaveAStateForOneKey) {
+    for (const char* key : {"alice", "bob"}) put(unnamed(key), "old");
+    put(named("bob"), "new");
+    put(unnamed("accounts", "muster.lives"), "old");
+    put(named("accounts", "muster.lives"), "new");
+    EXPECT_ANY_THROW(site->sql(statements().rename));
+    EXPECT_EQ(rows_in(default_in_hex), "3");
+    EXPECT_EQ(state_of(*store, named("bob")), "1:new");
+}
+
+TEST_P(SiteSql, BothWorkWithAnyNameAndASecondTime) {
+    for (const char* name : {"east-1", "o'hare\\'; DROP TABLE muster_entities; --", "Zürich $HOME \"x\""}) {
+        put(claim_in({name, "default", "accounts"}, "alice"), "rich");
+        const SiteStatements sql = statements({name, name, "accounts"});
+        for (const std::string& one : {sql.start_empty, sql.start_empty, sql.rename, sql.rename})
+            site->sql(one);
+        EXPECT_EQ(state_of(*store, claim_in({name, name, "accounts"}, "alice")), "1:rich");
+        EXPECT_EQ(state_of(*store, claim_in({name, name, "muster.lives"}, std::string{empty_site_key})),
+                  "1:");
+    }
+}
+
+TEST_P(SiteSql, ALogLineHoldsTheRenameOfOrdinaryNames) {
+    EXPECT_LE(statements({"order-processing", "eu-central-1", "accounts"}).rename.size(),
+              LogRecord::line_value_bytes_max);
+}
+
+TEST_P(SiteSql, AReminderIsUpcomingByTheEndOfTime) {
+    load_now(*store, owner(1)).value();
+    remind(*store, owner(1), "r", 1, std::int64_t{1} << 50U).value();
+    EXPECT_THAT(upcoming_pages(*store, std::numeric_limits<std::int64_t>::max()),
+                testing::ElementsAre(testing::ElementsAre("alice/r")));
 }
 
 } // namespace

@@ -89,6 +89,12 @@ TEST(Views, NameWhomANodeInNoClusterWaitsForAndTheAdviceOnce) {
     }
 }
 
+TEST(WhyView, SaysWhyTheNodeTakesNoShards) {
+    const auto why =
+        boost::json::parse(R"({"converged":true,"hostObstacles":["apply this: BEGIN; COMMIT;"]})");
+    EXPECT_THAT(why_view(why, false), HasSubstr("this node takes no shards: apply this: BEGIN; COMMIT;\n"));
+}
+
 TEST(StatusView, CallsNoNodeWithoutMembersConverged) {
     const auto why_of_previous_release = boost::json::parse(R"({"converged":true})");
     EXPECT_THAT(status_view(nullptr, why_of_previous_release, false), HasSubstr("converged    no\n"));

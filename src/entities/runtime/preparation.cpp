@@ -9,6 +9,8 @@ namespace muster::sharding {
 namespace {
 
 constexpr std::chrono::seconds identify_again_after{1};
+/// A refused host notices within this time that an operator has let its data center start empty.
+constexpr std::chrono::seconds site_check_interval{5};
 constexpr std::chrono::milliseconds callee_poll_interval{10};
 constexpr std::chrono::milliseconds late_callee_poll_interval{500};
 /// A program may never start a type that it names. So the wait is long only while another host does the work.
@@ -34,6 +36,7 @@ StopRank stop_rank_of(const detail::ActorType& type) {
 Preparation::Preparation(std::shared_ptr<ShardGroup::Impl> group, std::shared_ptr<Storage> storage,
                          std::shared_ptr<ShapeRegistry> shapes, const detail::ActorType& type)
     : group_(std::move(group)), storage_(std::move(storage)), shapes_(std::move(shapes)),
+      site_(storage_ ? std::make_shared<SiteCheck>(group_->node(), storage_) : nullptr),
       callees_(*type.callees), needs_commits_(needs_commits(type)) {}
 
 void Preparation::start() {
@@ -73,7 +76,19 @@ void Preparation::identify() {
 void Preparation::on_identified(const result<std::uint64_t>& database) {
     if (!database) return fail(database.error());
     traits_.database = *database;
-    check_stored_states();
+    check_site();
+}
+
+void Preparation::check_site() {
+    if (site_->is_admitted()) return check_stored_states();
+    site_->run([weak = weak_from_this()](const result<SiteCheck::Verdict>& refusal) {
+        const auto self = weak.lock();
+        if (!self) return;
+        if (!refusal) return self->fail(refusal.error());
+        self->group_->set_misfit(*refusal);
+        if (refusal->has_value()) return self->repeat(site_check_interval, &Preparation::check_site);
+        self->check_stored_states();
+    });
 }
 
 void Preparation::check_stored_states() {

@@ -3,6 +3,7 @@
 
 #include "base/own_thread.hpp"
 #include "rounds.hpp"
+#include "site_sql.hpp"
 #include <future>
 
 namespace muster::store {
@@ -43,7 +44,7 @@ private:
     std::thread thread_;
 };
 
-class DatabaseStore final : public EntityStore, public Metered {
+class DatabaseStore final : public EntityStore, public Metered, public HasSiteStatements {
 public:
     explicit DatabaseStore(std::shared_ptr<CallQueue> queue)
         : Metered{queue->meter}, queue_(std::move(queue)) {}
@@ -55,11 +56,16 @@ public:
     }
 
     void start(std::unique_ptr<Database> database, Timeouts timeouts) {
+        dialect_ = database->dialect();
         clock_.start("muster-store-t", [queue = queue_] { queue->keep_time(); });
         runner_.start("muster-store", [queue = queue_, database = std::move(database), timeouts]() mutable {
             run_rounds(*queue, *database, timeouts);
             database.reset(); // closing may block, too
         });
+    }
+
+    SiteStatements site_statements(const StoreScope& scope) const override {
+        return site_sql(dialect_, scope);
     }
 
     void identify_database(std::uint64_t /*proposal*/, Done<std::uint64_t> done) override {
@@ -154,6 +160,7 @@ public:
 
 private:
     const std::shared_ptr<CallQueue> queue_;
+    SqlDialect dialect_{};
     StoreThread clock_;
     StoreThread runner_;
 };

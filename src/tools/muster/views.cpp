@@ -235,6 +235,8 @@ std::string why_view(const json::value& why, bool coloured) {
                         for_terminal(short_address(text_at(withdrawn, "node")))),
             fmt::format("its link to {} broke; types: {}", addresses(list_at(withdrawn, "brokenLinksTo")),
                         joined(list_at(withdrawn, "types"))));
+    for (const json::value& one : list_at(why, "hostObstacles"))
+        add("this node takes no shards", text_of(one));
     for (const json::value& one : list_at(why, "leaderWaitsFor")) add("the leader waits", text_of(one));
     add("the resolver waits", text_at(why, "resolverWaitsFor"));
     add("the bootstrap waits", text_at(why, "bootstrapWaitsFor"));

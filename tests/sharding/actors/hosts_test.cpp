@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Which nodes may host a type, and the order in which types start and stop.
 #include "probe_nodes.hpp"
+
+#include "entities/shards/activity/activity.hpp"
 #include <muster/sharding/entities.hpp>
 #include <muster/sharding/memory_entity_store.hpp>
 
@@ -169,6 +171,150 @@ TEST_F(Hosts, TheLeaveFailsIfALastHookCallsItsOwnType) {
     form(1);
     ASSERT_TRUE(add("a", "x"));
     EXPECT_THAT(leave_all(), FailsWith(Errc::closed, HasSubstr("on_stop has called probes")));
+}
+
+/// Hosts of a named data center beside the rows of the data center "default".
+class NewSite : public ProbeNodes {
+protected:
+    NewSite() {
+        options.store = store;
+        scripts.by_name["save"] = [](Probe& self) -> awaitable<result<std::string>> {
+            self.state += 's';
+            co_await self.save();
+            co_return self.state;
+        };
+    }
+    ~NewSite() override { types.clear(); }
+
+    /// Starts a host, and gives it the time to take its shards.
+    std::size_t add_host_in(std::string data_center) {
+        const std::size_t node = world.hosts.size();
+        world.add_host();
+        RemoteAdapterConfig config = world.config(node);
+        config.daemon.cluster.multi_dc.self_data_center = std::move(data_center);
+        config.daemon.cluster.seed_nodes = {world.address_of(types.empty() ? node : types.begin()->first)};
+        ClusterDaemonHandle& daemon = world.start(node, std::move(config)).daemon();
+        types.emplace(node, Actors<Probe>::start(daemon, options, std::ref(scripts), node).value());
+        run_for(30s);
+        EXPECT_EQ(world[node].snapshot().self_status(), MemberStatus::Up);
+        return node;
+    }
+    bool is_refused(std::size_t node) const {
+        const ShardGroupStatus status = types.at(node).group().status();
+        return status.running.empty() && status.obstacle &&
+               status.obstacle->message().find("never hosted") != std::string::npos;
+    }
+    result<std::string> save_on(std::size_t node) { return await(send("a", with<Do>("save"), node)); }
+
+    static KeyClaim claim_of(std::string data_center, std::string type, std::string key) {
+        return {
+            std::make_shared<const StoreScope>(StoreScope{"test", std::move(data_center), std::move(type)}),
+            std::move(key),
+            {}};
+    }
+    void put(const KeyClaim& claim, std::string state = {}) {
+        store->load(claim, [](const result<StoredState>& loaded) { loaded.value(); });
+        store->save(claim, 1, std::move(state), [](const result<void>& saved) { saved.value(); });
+    }
+
+    const std::shared_ptr<MemoryEntityStore> store = std::make_shared<MemoryEntityStore>();
+};
+
+TEST_F(NewSite, ARollingRestartThatNamesTheSiteResetsNoEntity) {
+    for (int node = 0; node < 3; ++node) add_host_in("default");
+    std::string state = save_on(0).value();
+    for (std::size_t old = 0; old < 3; ++old) {
+        EXPECT_EQ(save_on(old).value(), state += 's');
+        ASSERT_TRUE(leave(old));
+        const std::size_t named = add_host_in("east");
+        for (std::size_t node = 3; node <= named; ++node) EXPECT_TRUE(is_refused(node)) << node;
+        EXPECT_THAT(save_on(named), FailsWith(Errc::timed_out, HasSubstr("east has never hosted")));
+    }
+    EXPECT_THAT(sharding::activity_json(NodeInternals{world[5].daemon()}),
+                AllOf(HasSubstr("New data center"), HasSubstr("east has never hosted")));
+    EXPECT_EQ(world[3].log->count("sharding.host.new_site"), 1U);
+
+    ASSERT_TRUE(leave(3));
+    EXPECT_EQ(save_on(add_host_in("default")).value(), state + 's');
+}
+
+TEST_F(NewSite, ARefusedHostLeavesNoRowAndIsRefusedAgain) {
+    put(claim_of("default", "probes", "a"));
+    for (int start = 0; start < 3; ++start) {
+        const std::size_t node = add_host_in("east");
+        EXPECT_TRUE(is_refused(node));
+        if (start == 0)
+            crash(node);
+        else
+            EXPECT_TRUE(leave(node));
+    }
+    for (const char* type : {"muster.lives", "muster.shapes"})
+        EXPECT_FALSE(store->row({"test", "east", type}, "probes"));
+}
+
+TEST_F(NewSite, ASiteThatHasHostedTheTypeGoesOnAlsoWithoutAState) {
+    ASSERT_TRUE(leave(add_host_in("east")));
+    put(claim_of("default", "probes", "a"));
+    EXPECT_EQ(save_on(add_host_in("east")).value(), "s");
+    EXPECT_TRUE(is_refused(add_host_in("west")));
+}
+
+TEST_F(NewSite, AStateOfItsOwnShowsThatASiteHasHostedTheType) {
+    put(claim_of("default", "probes", "a"));
+    put(claim_of("east", "probes", "b"));
+    EXPECT_EQ(save_on(add_host_in("east")).value(), "s");
+}
+
+TEST_F(NewSite, OtherTypesAndRowsWithoutAStateRefuseNoHost) {
+    put(claim_of("default", "others", "a"));
+    put(claim_of("west", "probes", "a"));
+    store->load(claim_of("default", "probes", "a"), [](const auto&) {});
+    EXPECT_EQ(save_on(add_host_in("east")).value(), "s");
+}
+
+TEST_F(NewSite, AReminderCountsAsAStateDoes) {
+    const KeyClaim claim = claim_of("default", "probes", "a");
+    store->load(claim, [](const auto&) {});
+    store->set_reminder(claim, {.name = "r", .sequence = 1, .due = WallTime{std::int64_t{1} << 50U}},
+                        [](const result<void>& set) { set.value(); });
+    EXPECT_TRUE(is_refused(add_host_in("east")));
+}
+
+TEST_F(NewSite, AStateOnAnyPageRefusesTheHostUntilNoneIsLeft) {
+    for (int key = 0; key < 25'000; ++key)
+        store->load(claim_of("default", "probes", std::to_string(key)), [](const auto&) {});
+    const KeyClaim first = claim_of("default", "probes", "0");
+    const KeyClaim last = claim_of("default", "probes", "z");
+    put(last);
+    const std::size_t node = add_host_in("east");
+    EXPECT_TRUE(is_refused(node));
+
+    put(first);
+    store->erase(last, 2, [](const auto&) {});
+    run_for(30s);
+    EXPECT_TRUE(is_refused(node));
+    store->erase(first, 2, [](const auto&) {});
+    EXPECT_EQ(save_on(node).value(), "s");
+}
+
+TEST_F(NewSite, OneRowStartsARunningSiteEmptyBesideTheFirst) {
+    ASSERT_EQ(save_on(add_host_in("default")).value(), "s");
+    const std::size_t named = add_host_in("east");
+    ASSERT_TRUE(is_refused(named));
+    put(claim_of("east", "muster.lives", "muster.site"));
+    EXPECT_EQ(save_on(named).value(), "s");
+    EXPECT_EQ(save_on(0).value(), "ss");
+    EXPECT_FALSE(types.at(named).group().status().obstacle);
+}
+
+TEST_F(NewSite, AStoreThatIsAwayAdmitsNoHost) {
+    put(claim_of("default", "probes", "a"));
+    store->set_hooks({.fault = [](const auto&) { return MemoryEntityStore::Fault::Unreachable; }});
+    const std::size_t node = add_host_in("east");
+    EXPECT_THAT(types.at(node).group().status().running, testing::IsEmpty());
+    store->set_hooks({});
+    run_for(30s);
+    EXPECT_TRUE(is_refused(node));
 }
 
 } // namespace

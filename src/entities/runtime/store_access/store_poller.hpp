@@ -6,6 +6,7 @@
 #include "generation.hpp"
 #include "poll_duty.hpp"
 #include "row_sweeper.hpp"
+#include "site_check.hpp"
 #include "store_health.hpp"
 #include "wake_window.hpp"
 
@@ -15,9 +16,10 @@ namespace muster::sharding {
 class StorePoller : public std::enable_shared_from_this<StorePoller> {
 public:
     StorePoller(std::shared_ptr<ShardGroup::Impl> group, std::shared_ptr<Storage> storage,
-                std::shared_ptr<Generation> generation, std::string control_path)
+                std::shared_ptr<Generation> generation, std::shared_ptr<const SiteCheck> site,
+                std::string control_path)
         : group_(std::move(group)), storage_(std::move(storage)), generation_(std::move(generation)),
-          control_path_(std::move(control_path)) {}
+          site_(std::move(site)), control_path_(std::move(control_path)) {}
 
     /// Any thread; once.
     void start();
@@ -29,8 +31,11 @@ private:
     template <class T, class Next>
     EntityStore::Done<T> then(Next next);
     Now clocks() const;
-    /// A host that is not admitted may have another database.
-    bool takes_part() const noexcept { return group_->core() && group_->core()->knows_participants(); }
+    /// A host that the group has not admitted may have another database. A beat before the SiteCheck would
+    /// make the data center count as one that has hosted the type.
+    bool takes_part() const noexcept {
+        return group_->core() && group_->core()->knows_participants() && site_->is_admitted();
+    }
     void tick_later(std::chrono::milliseconds after);
     void tick();
     void update_peers();
@@ -46,6 +51,7 @@ private:
     const std::shared_ptr<ShardGroup::Impl> group_;
     const std::shared_ptr<Storage> storage_;
     const std::shared_ptr<Generation> generation_;
+    const std::shared_ptr<const SiteCheck> site_;
     const std::string control_path_;
     std::shared_ptr<WakeWindow> window_;
     const std::shared_ptr<RowSweeper> sweeper_ = std::make_shared<RowSweeper>(group_, storage_);

@@ -182,7 +182,10 @@ struct ActivityTables {
     void add(TypeActivity& type, Instant now) {
         const Duration span = recent_span(now);
         for (const TypeMeter::Notice& notice : type.notices) put_notice(type.name, notice, now);
-        if (type.misfit) put_problem(store_weight, "Incompatible release", type.name, type.misfit->advice);
+        if (type.misfit)
+            put_problem(store_weight,
+                        *type.misfit == Errc::not_found ? "New data center" : "Incompatible release",
+                        type.name, type.misfit->advice);
         put_keys("busiest", type.name, type.by_turns, span);
         put_keys("slowest", type.name, type.by_time, span);
         for (std::size_t shown = 0; const auto& [subject, retry] : type.retries)

@@ -49,7 +49,7 @@ void Standings::set_accused(std::set<NodeId> accused) {
 }
 
 void Standings::set_misfit(std::string_view why) {
-    constexpr std::size_t misfit_bytes_max = 1024;
+    constexpr std::size_t misfit_bytes_max = 4096; // room for the SQL that renames a data center
     misfit_ = utf8_front(why, misfit_bytes_max);
     holdings_version_.reset();
 }

@@ -26,7 +26,7 @@ public:
     /// Meanwhile this host shuns every shard, unless it is the oldest and all others do so too. A singleton
     /// that starts nowhere therefore waits on the host where it would be without any shunning.
     void set_starts_failing(bool are_failing) noexcept { are_starts_failing_ = are_failing; }
-    /// See Standing::misfit. Only the first 1 024 bytes are kept.
+    /// See Standing::misfit. Only the first 4 096 bytes are kept.
     void set_misfit(std::string_view why);
     /// One host's misfit if every host has one, and otherwise empty.
     const std::string& misfit_of_all_hosts() const;
