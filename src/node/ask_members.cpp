@@ -63,6 +63,10 @@ void ClusterDaemonHandle::start_ask_members(const std::shared_ptr<Daemon>& daemo
     if (now.stopped || daemon->gate()->is_closed())
         return asker->complete(Error{Errc::closed, std::string{path}, "this node has stopped"});
     const std::vector<Member> members = now.up_members(role);
+    if (members.empty() && now.up_members().empty())
+        return asker->complete(Error{Errc::unreachable, std::string{path},
+                                     "this node knows no member that is Up, so the ask has not run; await "
+                                     "async_up() after a start"});
     if (members.empty()) return asker->complete(MemberReplies<Answer>{});
 
     const Slice shared = wire::give_payload_an_owner(question);

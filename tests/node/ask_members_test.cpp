@@ -100,6 +100,14 @@ TEST_F(AskMembers, SucceedsWithNoEntryWithoutMembersButNotInsideTheCall) {
     EXPECT_TRUE(order.empty());
 }
 
+TEST_F(AskMembers, FailsOnANodeThatHasNotJoinedYet) {
+    world.add_host();
+    world.start(3, world.config(3), nullptr);
+    node(3).async_ask_members(path, text("a"), 30s, token());
+    wait();
+    EXPECT_EQ(failure, Errc::unreachable);
+}
+
 TEST_F(AskMembers, RefusesABadPath) {
     node(0).async_ask_members("no slash", text("a"), 30s, token());
     wait();
