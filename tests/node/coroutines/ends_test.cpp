@@ -155,8 +155,8 @@ protected:
             const result<void> released = co_await std::move(wait);
             (released ? finished : cancelled).emplace_back(message.text());
             if (!stops) co_return;
-            auto leaving = node(0).async_leave(use_awaitable);
-            static_cast<void>(co_await std::move(leaving));
+            auto leaving = await_leave();
+            co_await std::move(leaving);
         };
         registration = node(0).receive("/store", handler, here(mailbox)).value();
         tell(1, texts);
@@ -164,16 +164,55 @@ protected:
         turnstile.release_one();
         begin_leave();
     }
+
+    enum class Form { Alone, LeftOfRace, RightOfRace, InNestedRace, InBoth, InBothInRace };
+    awaitable<void> await_leave() {
+        using namespace boost::asio::experimental::awaitable_operators;
+        auto leaving = node(0).async_leave(use_awaitable);
+        auto first = never.wait();
+        auto second = never.wait();
+        if (form == Form::Alone) static_cast<void>(co_await std::move(leaving));
+        if (form == Form::LeftOfRace) co_await (std::move(leaving) || std::move(first));
+        if (form == Form::RightOfRace) co_await (std::move(first) || std::move(leaving));
+        if (form == Form::InNestedRace)
+            co_await (std::move(leaving) || std::move(first) || std::move(second));
+        if (form == Form::InBoth) co_await (std::move(first) && std::move(leaving));
+        if (form == Form::InBothInRace)
+            co_await ((std::move(leaving) && std::move(first)) || std::move(second));
+    }
+    void expect_leave_after_other_calls(Form awaited) {
+        form = awaited;
+        begin({.calls_max = 2}, {"stop", "a", "b", "c"});
+        run_until_stopped(4s);
+        EXPECT_EQ(outcome, "left");
+        EXPECT_EQ(finished, (Texts{"stop", "a", "b", "c"}));
+        EXPECT_LT(leave_time, 25s);
+    }
+
+    Form form = Form::Alone;
+    Turnstile never;
 };
 INSTANTIATE_TEST_SUITE_P(On, CoroutineThatLeaves, all_places(), name_of_place);
 
 TEST_P(CoroutineThatLeaves, DoesNotHoldTheLeaveWhichStillWaitsForTheOtherCalls) {
-    begin({.calls_max = 2}, {"stop", "a", "b", "c"});
-    run_until_stopped(4s);
-    EXPECT_EQ(outcome, "left");
-    EXPECT_EQ(finished, (Texts{"stop", "a", "b", "c"}));
-    EXPECT_LT(leave_time, 25s);
+    expect_leave_after_other_calls(Form::Alone);
 }
+
+TEST_P(CoroutineThatLeaves, IsRecognisedOnTheLeftOfARace) {
+    expect_leave_after_other_calls(Form::LeftOfRace);
+}
+
+TEST_P(CoroutineThatLeaves, IsRecognisedOnTheRightOfARace) {
+    expect_leave_after_other_calls(Form::RightOfRace);
+}
+
+TEST_P(CoroutineThatLeaves, IsRecognisedInANestedRace) { expect_leave_after_other_calls(Form::InNestedRace); }
+
+TEST_P(CoroutineThatLeaves, IsRecognisedBesideAnotherAwaitedOperation) {
+    expect_leave_after_other_calls(Form::InBoth);
+}
+
+TEST_P(CoroutineThatLeaves, IsRecognisedInAMixedChain) { expect_leave_after_other_calls(Form::InBothInRace); }
 
 TEST_P(CoroutineThatLeaves, MayHaveCompany) {
     begin({.calls_max = 2}, {"stop", "stop"});
