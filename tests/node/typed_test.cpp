@@ -196,7 +196,10 @@ TEST_F(TypedTells, ADeferredAskKeepsItsValueAndCompletesOnTheTokensExecutor) {
     const auto actor =
         values(1).receive<TextValue>(path, [](const TextValue& value) { return value; }).value();
     TypedNode client = values(0);
-    auto later = client.async_ask<TextValue>(worker(1), TextValue{"first"}, 5s, boost::asio::deferred);
+    auto later = [&] {
+        const TextValue first{"first"};
+        return client.async_ask<TextValue>(worker(1), first, 5s, boost::asio::deferred);
+    }();
     client.try_tell(worker(1), TextValue{"other"}).value();
     const auto note = [&](const result<TextValue>& echo) { got.push_back(echo.value().text); };
     std::move(later)(boost::asio::bind_executor(context->get_executor(), note));

@@ -74,14 +74,15 @@ public:
     }
     template <class T, boost::asio::completion_token_for<void(result<void>)> Token>
         requires std::same_as<Target, Entities>
-    auto async_tell(std::string_view key, const T& value, std::chrono::milliseconds timeout,
-                    Token&& token) const {
+    auto async_tell(std::string_view key, T&& value, std::chrono::milliseconds timeout, Token&& token) const {
+        detail::refuse_awaited_temporary<T, Token>();
         return tell_when_room(target_->tells(), value, timeout, std::forward<Token>(token), std::string{key});
     }
     template <class Reply, class T, boost::asio::completion_token_for<void(result<Reply>)> Token>
         requires std::same_as<Target, Entities>
-    auto async_ask(std::string_view key, const T& question, std::chrono::milliseconds timeout,
+    auto async_ask(std::string_view key, T&& question, std::chrono::milliseconds timeout,
                    Token&& token) const {
+        detail::refuse_awaited_temporary<T, Token, Reply>();
         return ask<Reply>(target_->asks(), question, timeout, std::forward<Token>(token), std::string{key});
     }
 
@@ -94,13 +95,15 @@ public:
     }
     template <class T, boost::asio::completion_token_for<void(result<void>)> Token>
         requires std::same_as<Target, Singleton>
-    auto async_tell(const T& value, std::chrono::milliseconds timeout, Token&& token) const {
+    auto async_tell(T&& value, std::chrono::milliseconds timeout, Token&& token) const {
+        detail::refuse_awaited_temporary<T, Token>();
         return tell_when_room(target_->group().tells(), value, timeout, std::forward<Token>(token),
                               std::size_t{0}, std::string_view{});
     }
     template <class Reply, class T, boost::asio::completion_token_for<void(result<Reply>)> Token>
         requires std::same_as<Target, Singleton>
-    auto async_ask(const T& question, std::chrono::milliseconds timeout, Token&& token) const {
+    auto async_ask(T&& question, std::chrono::milliseconds timeout, Token&& token) const {
+        detail::refuse_awaited_temporary<T, Token, Reply>();
         return ask<Reply>(target_->group().asks(), question, timeout, std::forward<Token>(token),
                           std::size_t{0}, std::string_view{});
     }
