@@ -14,6 +14,7 @@
 #include "entities/shards/activity/type_meter.hpp"
 #include "hosting.hpp"
 #include "net/timer_slot.hpp"
+#include "owed_tells.hpp"
 #include "receipt_exchange.hpp"
 #include "registry.hpp"
 #include "router.hpp"
@@ -84,6 +85,7 @@ public:
     const ShardGroupOptions& options() const noexcept { return options_; }
     sharding::TypeMeter& meter() const noexcept { return *meter_; }
     sharding::Router& router() noexcept { return *router_; }
+    const std::shared_ptr<sharding::OwedTells>& owed_tells() const noexcept { return owed_tells_; }
     sharding::Hosting& hosting() noexcept { return *hosting_; }
     bool is_host() const noexcept { return lease_.has_value(); }
     /// HostTraits::database of its hosts; 0 while that is unknown.
@@ -158,6 +160,10 @@ private:
     bool routes_for_handlers();
     void send_last_messages(Instant now);
     bool is_running_down() const;
+    bool waits_for_owed_tells(Instant now);
+    /// Fails the leave if tells are still owed.
+    void close_router_for_leave();
+    void report_loss(Error loss) const;
     /// As LeaveBacklog::awaited_until().
     Instant confirm_last_messages(Instant now);
     void halt_after_last_messages();
@@ -212,6 +218,7 @@ private:
     const std::string control_path_;
     const std::string message_path_;
     const std::uint64_t instance_;
+    const std::shared_ptr<sharding::OwedTells> owed_tells_ = std::make_shared<sharding::OwedTells>();
     std::atomic<bool> is_stopped_{false};
     std::atomic<bool> insists_on_delivery_{false};
     std::atomic<std::uint64_t> database_{0};
@@ -255,8 +262,9 @@ private:
     std::vector<UniqueFunction<void()>> shutdown_waiters_;
     ShutdownPhase shutdown_phase_{};        ///< of the last of those
     std::optional<Instant> flush_deadline_; ///< of a leave that has handed over
-    bool is_confirmed_ = false;             ///< the owners have handled its last messages
-    bool has_joined_rounds_ = false;        ///< it routes through the rounds of the leave
+    std::uint64_t owed_at_last_poll_ = 0;
+    bool is_confirmed_ = false;      ///< the owners have handled its last messages
+    bool has_joined_rounds_ = false; ///< it routes through the rounds of the leave
     bool has_noted_halt_ = false;
     bool is_finished_ = false;
     sharding::FailedBegins failed_starts_;

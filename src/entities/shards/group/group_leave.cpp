@@ -108,7 +108,8 @@ bool ShardGroup::Impl::routes_for_handlers() {
 
 void ShardGroup::Impl::send_last_messages(Instant now) {
     flush_deadline_ = now + options_.drain_timeout;
-    router_->close({Errc::closed, "shard group " + options_.name, "this node has left it"});
+    owed_tells_->close();
+    if (owed_tells_->count() == 0) close_router_for_leave();
 
     const auto awaited_until = [weak = weak_from_this()](Instant at) {
         const auto self = weak.lock();
@@ -127,9 +128,38 @@ bool ShardGroup::Impl::is_running_down() const {
     return !is_stopped_ && !is_finished_ && core_ && !core_->is_halted();
 }
 
+/// A busy key admits no tell until it has worked off its backlog, and shows no progress meanwhile. So only
+/// the leave's budget ends the wait while a host stays. The last host needs that time to end its shards.
+bool ShardGroup::Impl::waits_for_owed_tells(Instant now) {
+    if (router_->is_closed()) return false;
+    const std::uint64_t owed = owed_tells_->count();
+    if (std::exchange(owed_at_last_poll_, owed) != owed || core_->expects_owners(now))
+        flush_deadline_ = now + options_.drain_timeout;
+    if (owed == 0) close_router_for_leave();
+    return owed != 0;
+}
+
+void ShardGroup::Impl::close_router_for_leave() {
+    if (router_->is_closed()) return;
+    owed_tells_->close();
+    const std::string subject = "shard group " + options_.name;
+    if (const std::uint64_t owed = owed_tells_->count(); owed != 0)
+        report_loss(
+            {Errc::timed_out, subject,
+             std::to_string(owed) + " tells of durable turns were not sent in time, and are dropped"});
+    router_->close({Errc::closed, subject, "this node has left it"});
+}
+
+void ShardGroup::Impl::report_loss(Error loss) const {
+    node_.log(LogLevel::Error, "sharding.leave.incomplete",
+              {{"group", options_.name}, {"cause", loss.message()}});
+    if (core_) node_.fail_leave(std::move(loss)); // else the node was never a member
+}
+
 /// The node still takes part, so its last messages follow their shards.
 Instant ShardGroup::Impl::confirm_last_messages(Instant now) {
     update_members();
+    if (waits_for_owed_tells(now)) return *flush_deadline_;
     is_confirmed_ = router_->confirm_all(!core_->expects_owners(now));
     // An unreachable owner returns or is removed, and the leave cannot complete before that anyway.
     if (core_->has_accused_host()) flush_deadline_ = now + options_.drain_timeout;
@@ -139,6 +169,7 @@ Instant ShardGroup::Impl::confirm_last_messages(Instant now) {
 }
 
 void ShardGroup::Impl::halt_after_last_messages() {
+    close_router_for_leave();
     is_confirmed_ = is_confirmed_ || router_->confirm_all(true); // finish() deals with those without an owner
     if (!is_confirmed_) node_.count("sharding.drain.timed_out");
     core_->halt();
@@ -173,19 +204,16 @@ void ShardGroup::Impl::finish() {
     set_timer(Instant::max());
     const std::string subject = "shard group " + options_.name;
     const bool is_refused = core_ && core_->refusal();
-    router_->close(is_refused ? *core_->refusal() : Error{Errc::closed, subject, "this node has stopped"});
-    const auto report = [this](Error loss) {
-        node_.log(LogLevel::Error, "sharding.leave.incomplete",
-                  {{"group", options_.name}, {"cause", loss.message()}});
-        if (core_) node_.fail_leave(std::move(loss)); // else the node was never a member
-    };
     const bool leaves = flush_deadline_ || is_asked_to_leave(node_);
+    owed_tells_->close();
+    if (leaves && owed_tells_->count() != 0) close_router_for_leave();
+    router_->close(is_refused ? *core_->refusal() : Error{Errc::closed, subject, "this node has stopped"});
     if (core_ && !core_->is_halted()) { // the shutdown was cut short
         if (leaves) core_->leave();
         core_->halt();
     }
     note_halt();
-    if (auto failure = core_ ? core_->leave_failure() : std::nullopt) report(*std::move(failure));
+    if (auto failure = core_ ? core_->leave_failure() : std::nullopt) report_loss(*std::move(failure));
     // A cluster that stops as a whole loses its states in memory anyway, but must not lose those of a store.
     if (leaves && core_ && core_->has_shards() && extras_.on_unfinished) extras_.on_unfinished();
     const bool is_unconfirmed = !is_confirmed_ && (flush_deadline_ || router_->has_unconfirmed());
@@ -194,14 +222,15 @@ void ShardGroup::Impl::finish() {
     const bool owes_messages =
         leaves && (insists_on_delivery_ || !(core_ && core_->has_stopped_with_cluster()));
     if (dropped > 0 && owes_messages)
-        report({Errc::unreachable, subject,
-                std::to_string(dropped) + " buffered messages found no owner, and are dropped"});
+        report_loss({Errc::unreachable, subject,
+                     std::to_string(dropped) + " buffered messages found no owner, and are dropped"});
     else if (is_unconfirmed && owes_messages)
-        report({Errc::timed_out, subject,
-                "an owner has not confirmed this node's last messages, which may be lost"});
+        report_loss({Errc::timed_out, subject,
+                     "an owner has not confirmed this node's last messages, which may be lost"});
     const bool is_stuck = core_ && (!core_->has_ended() || hosting_->waits_for_lease());
     if (owes_messages && is_stuck && hosting_->has_waiting_messages())
-        report({Errc::timed_out, subject, "received messages were not handled in time, and are dropped"});
+        report_loss(
+            {Errc::timed_out, subject, "received messages were not handled in time, and are dropped"});
     for (auto& done : std::exchange(shutdown_waiters_, {})) done();
 }
 
