@@ -42,6 +42,22 @@ std::shared_ptr<LeaveBacklog> backlog_of(std::string description, AwaitedUntil e
     return std::make_shared<Backlog>(std::move(description), std::move(end_of_wait));
 }
 
+/// Accepted messages that a service keeps outside of mailboxes and the transport. The service itself fails
+/// the leave if some are left. The node's loop.
+class LeaveQueues {
+public:
+    virtual ~LeaveQueues() = default;
+    virtual void on_leave_begun(Instant now) = 0;
+    /// Whether the application had read from an open queue when the leave began.
+    virtual bool has_readers() const = 0;
+    /// What the readers have to finish now. It is awaited after each wait for the mailboxes.
+    virtual std::shared_ptr<LeaveBacklog> mark_unread() = 0;
+    /// What has yet to be passed to the transport. It is awaited after the second round.
+    virtual std::shared_ptr<LeaveBacklog> unsent() = 0;
+    /// Whether such messages have been passed on since the leave began.
+    virtual bool has_sent_late() const = 0;
+};
+
 /// The node's loop.
 class LeaveSteps {
 public:
@@ -51,6 +67,8 @@ public:
     /// A queue that passes arrived tells on to the mailboxes of handlers. The second round waits for it
     /// first.
     virtual void add_feeder(std::weak_ptr<mail::Mailbox> queue) = 0;
+    /// For topics, in place of earlier ones.
+    virtual void set_queues(std::weak_ptr<LeaveQueues> queues) = 0;
 
     // For shard groups. Only a member can reach entities, so a group routes for the work of the handlers.
     /// Whether the node ends gracefully, and its handlers may have accepted work.

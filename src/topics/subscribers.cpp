@@ -207,12 +207,18 @@ Subscribers::Some Subscribers::subscribers_in(const TopicMap<Topic>& topics) {
     return all;
 }
 
-void Subscribers::close_queues() noexcept {
+std::vector<std::shared_ptr<SubscriptionQueue>> Subscribers::queues() {
     std::unique_lock lock{mutex_};
     const Some all = subscribers_in(topics_);
     lock.unlock();
+    std::vector<std::shared_ptr<SubscriptionQueue>> found;
     for (const auto& subscriber : all)
-        if (subscriber->queue) subscriber->queue->close();
+        if (subscriber->queue) found.push_back(subscriber->queue);
+    return found;
+}
+
+void Subscribers::close_queues() noexcept {
+    for (const auto& queue : queues()) queue->close();
 }
 
 void Subscribers::stop() noexcept {

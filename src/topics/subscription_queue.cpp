@@ -26,6 +26,7 @@ void SubscriptionQueue::put(std::span<const std::byte> payload) {
     const bool needs_probe = dropped != 0 && !std::exchange(has_probe_, true);
     messages_.push_back(std::move(message));
     MUSTER_ENSURE(messages_.size() <= messages_max_, "the oldest messages have made room");
+    if (waiting_.reader) pace_.on_message(now(), waiting_.reader->is_over());
     wake(lock);
     if (dropped != 0) services_.count("sharding.topics.dropped.unread", dropped);
     if (!needs_probe) return;
@@ -52,13 +53,18 @@ void SubscriptionQueue::close() noexcept {
 
 void SubscriptionQueue::wait(Timeout timeout, Reader reader) {
     ++net::started_reads();
-    if (!services_.with_runtime([](net::Runtime&) {})) close();
+    Instant began{};
+    if (!services_.with_runtime([&began](net::Runtime& runtime) { began = runtime.monotonic_now(); }))
+        close();
     std::unique_lock lock{mutex_};
     if (waiting_.reader && !waiting_.reader->is_over()) {
         lock.unlock();
         return reader->complete(second_reader());
     }
     waiting_ = {reader, {}};
+    finished_ = popped_;
+    pace_.on_read(began);
+    if (!messages_.empty()) pace_.on_message(began, /*is_read_over=*/false);
     if (is_closed_ || !messages_.empty()) return wake(lock);
     if (!timeout) return;
     waiting_.timer = services_.call_after(*timeout, [weak = std::weak_ptr{reader}, subject = subject_] {
@@ -100,7 +106,36 @@ Slice SubscriptionQueue::pop() {
     messages_.pop_front();
     MUSTER_ENSURE(oldest.size() <= bytes_, "each waiting message is counted");
     bytes_ -= oldest.size();
+    ++popped_;
     return oldest;
+}
+
+Instant SubscriptionQueue::now() const {
+    Instant time{};
+    services_.with_runtime([&time](net::Runtime& runtime) { time = runtime.monotonic_now(); });
+    return time;
+}
+
+std::uint64_t SubscriptionQueue::end_position() {
+    const std::scoped_lock lock{mutex_};
+    return popped_ + messages_.size();
+}
+
+bool SubscriptionQueue::has_been_read() {
+    const std::scoped_lock lock{mutex_};
+    return !is_closed_ && pace_.has_read();
+}
+
+Instant SubscriptionQueue::awaited_until(std::uint64_t position) {
+    const std::scoped_lock lock{mutex_};
+    if (is_closed_ || finished_ >= position) return Instant::min();
+    return pace_.expected_until(popped_ < position);
+}
+
+std::size_t SubscriptionQueue::left_by_reader(Instant since) {
+    const std::scoped_lock lock{mutex_};
+    const bool has_reader = !is_closed_ && pace_.is_working() && pace_.expected_until(true) > since;
+    return has_reader ? messages_.size() : 0;
 }
 
 void SubscriptionQueue::wake(std::unique_lock<std::mutex>& lock) {

@@ -8,6 +8,7 @@
 #include "base/backlog.hpp"
 #include "base/once_a_minute.hpp"
 #include "node/node_internals.hpp"
+#include "reader_pace.hpp"
 #include <deque>
 #include <muster/sharding/topic_subscription.hpp>
 #include <mutex>
@@ -29,6 +30,16 @@ public:
     /// The waiting messages can still be taken.
     void close() noexcept;
 
+    // For a leave. A *position* counts the messages that have been put.
+    std::uint64_t end_position();
+    /// Whether the subscription is open, and has been read at any time.
+    bool has_been_read();
+    /// Until when to wait for the reader to finish the messages before `position`. It has finished a message
+    /// when it starts its next read. Instant::min() if there is nothing to wait for.
+    Instant awaited_until(std::uint64_t position);
+    /// The waiting messages, if a reader was working on the queue at `since` or later.
+    std::size_t left_by_reader(Instant since);
+
     void wait(Timeout timeout, Reader reader) override;
     result<Slice> take() override;
     boost::asio::any_io_executor executor() const override { return services_.current_executor(); }
@@ -40,6 +51,7 @@ private:
     };
 
     Slice pop();
+    Instant now() const;
     /// Releases `lock`, and then completes the reader, if one waits.
     void wake(std::unique_lock<std::mutex>& lock);
     Error second_reader() const;
@@ -60,6 +72,9 @@ private:
     bool has_probe_ = false;
     bool is_closed_ = false;
     Waiting waiting_;
+    std::uint64_t popped_ = 0;
+    std::uint64_t finished_ = 0; ///< popped_ at the start of the last read
+    ReaderPace pace_;
 };
 
 } // namespace muster::topics

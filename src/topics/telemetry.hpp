@@ -37,8 +37,11 @@ constexpr LogRow topics_log_codes[] = {
      "missed `publications`"},
     {{"sharding.topics.publication_dropped"},
      "warning",
-     "`publish`, also that of an entity, has skipped so many subscribing `nodes` of `topic`; at most once a "
-     "minute"},
+     "`publish` has skipped so many subscribing `nodes` of `topic`, or `node` misses a publication of an "
+     "entity; each at most once a minute"},
+    {{"sharding.topics.leave_incomplete"},
+     "error",
+     "a leave has given up unsent publications, or messages that a reader was working off"},
     {{"sharding.topics.reader_behind"},
      "warning",
      "`next` of a `reader` has failed, because its full queue has `dropped` messages; at most once a minute"},

@@ -40,7 +40,15 @@ const Copy* WaitingCopies::oldest(TopicKey topic) const noexcept {
 void WaitingCopies::push(Copy copy) {
     const TopicKey topic = copy.message.key;
     bytes_.add(topic, copy.message.bytes);
+    if (copy.is_committed) committed_bytes_.add(topic, copy.message.bytes);
+    if (!copy.publication) ++owed_;
     queues_[topic].push_back({++last_number_, std::move(copy)});
+}
+
+void WaitingCopies::discharge(const Copy& copy) noexcept {
+    bytes_.remove(copy.message.key, copy.message.bytes);
+    if (copy.is_committed) committed_bytes_.remove(copy.message.key, copy.message.bytes);
+    if (!copy.publication) --owed_;
 }
 
 Copy WaitingCopies::pop(TopicKey topic) {
@@ -49,7 +57,7 @@ Copy WaitingCopies::pop(TopicKey topic) {
     Copy copy = std::move(found->second.front().copy);
     found->second.pop_front();
     if (found->second.empty()) queues_.erase(found);
-    bytes_.remove(topic, copy.message.bytes);
+    discharge(copy);
     return copy;
 }
 
@@ -75,7 +83,7 @@ std::vector<Copy> WaitingCopies::take_if(const std::function<bool(const Copy&)>&
                 ++at;
                 continue;
             }
-            bytes_.remove(topic, at->copy.message.bytes);
+            discharge(at->copy);
             taken.push_back(std::move(at->copy));
             at = queue.erase(at);
         }

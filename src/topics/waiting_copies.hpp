@@ -25,9 +25,11 @@ struct KeptMessage {
 
 struct Copy {
     KeptMessage message;
-    std::shared_ptr<Publication> publication{}; ///< null if no caller waits: it is part of a replay
+    std::shared_ptr<Publication> publication{}; ///< null if no caller waits, so the copy is *owed*
     std::size_t loop = 0;                       ///< it is sent from there, behind that loop's earlier tells
+    bool is_committed = false;                  ///< an entity has published it
 
+    bool is_replay() const noexcept { return !publication && !is_committed; }
     bool is_cancelled() const noexcept { return publication && publication->is_cancelled(); }
     bool skips_unreachable() const noexcept { return publication && publication->skips_unreachable(); }
 };
@@ -39,6 +41,16 @@ public:
     /// Each of the two reserves on top.
     static constexpr std::size_t reserve_bytes = std::size_t{32} << 20;
 
+    static constexpr std::size_t committed_bytes_max = std::size_t{64} << 20;
+
+    /// One topic may fill committed_bytes_max, and the others then share a quarter more. One copy may exceed
+    /// a limit.
+    bool has_room_for_committed(TopicKey topic) const noexcept {
+        return fits_or_has_share(committed_bytes_.of(topic), committed_bytes_.total(), committed_bytes_max,
+                                 committed_bytes_max / 4);
+    }
+    /// The number of copies for which no caller waits.
+    std::size_t owed() const noexcept { return owed_; }
     /// A topic may hold as much of bytes_max as is still free. Because many held topics can still use that
     /// up, there is a reserve for the first copy of each topic, and another for topics that are not held. One
     /// copy may exceed a limit.
@@ -50,7 +62,7 @@ public:
     /// Whether a copy of a replay waits. Those are the oldest of their topic.
     bool has_replay() const noexcept {
         return std::ranges::any_of(queues_,
-                                   [](const auto& one) { return !one.second.front().copy.publication; });
+                                   [](const auto& one) { return one.second.front().copy.is_replay(); });
     }
 
     void push(Copy copy);
@@ -67,8 +79,12 @@ private:
         Copy copy;
     };
 
+    void discharge(const Copy& copy) noexcept;
+
     std::map<TopicKey, std::list<Entry>> queues_; ///< none is empty
     PartyHoldings<TopicKey> bytes_;
+    PartyHoldings<TopicKey> committed_bytes_; ///< a part of bytes_
+    std::size_t owed_ = 0;
     std::uint64_t last_number_ = 0;
 };
 

@@ -9,7 +9,7 @@ test('sharding', executable('muster-sharding-tests',
           'group_hosts_test.cpp', 'availability_test.cpp', 'crash_loop_test.cpp', 'failover_after_test.cpp', 'placed_entities_test.cpp',
           'awaited_tells_test.cpp', 'awaited_streams_test.cpp', 'late_replies_test.cpp', 'waiting_tells_test.cpp', 'receipts_test.cpp',
           'direct_messages_test.cpp', 'large_asks_test.cpp', 'stale_members_test.cpp', 'handover_test.cpp', 'large_groups_test.cpp',
-          'leave_backlog_test.cpp', 'link_withdrawal_test.cpp'),
+          'leave_backlog_test.cpp', 'link_withdrawal_test.cpp', 'committed_outputs_test.cpp', 'leaving_readers_test.cpp'),
     kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, gtest]),
   # Without memory, a sanitizer ends the process instead of throwing bad_alloc.
   args: is_sanitized ? ['--gtest_filter=-StatesBeyondMemory.*'] : [],

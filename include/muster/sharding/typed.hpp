@@ -53,7 +53,7 @@ private:
 
 /// Sends values through an Entities, a Singleton or a Topics, which must outlive it. The functions are those
 /// of the target, with the errors of Codec::encode and Codec::decode added. Copyable; any thread.
-/// TypedNode::handler_for makes the handler of a singleton or a subscriber.
+/// TypedNode::handler_for makes the handler of a singleton, or of a subscriber that needs the Codec.
 ///
 ///     const muster::Typed typed{accounts};
 ///     typed.async_ask<Balance>("alice", Deposit{5}, 2s, [](muster::result<Balance> balance) { .. });

@@ -22,16 +22,14 @@ inline std::vector<muster::Registration> start_journal(muster::Topics& topics,
     std::vector<muster::Registration> subscriptions;
     for (const std::string& stream : streams) {
         const auto next = std::make_shared<std::uint64_t>(1);
-        const auto write = [file, next](const muster::Delivery& message) {
-            Event event;
-            muster::Serializer<Event>::decode(event, message.payload()).value();
+        const auto write = [file, next](const Event& event) {
             if (event.number < *next) return; // from the entity's previous host, and already noted as missed
             if (event.number > *next)
                 *file << event.stream << " missed " << *next << ' ' << event.number - 1 << '\n';
             *file << event.stream << ' ' << event.number << ' ' << event.text << std::endl;
             *next = event.number + 1;
         };
-        subscriptions.push_back(mailbox.subscribe("events/" + stream, write).value());
+        subscriptions.push_back(mailbox.subscribe<Event>("events/" + stream, write).value());
     }
     return subscriptions;
 }

@@ -157,8 +157,9 @@ class Streaming(unittest.TestCase):
         for node in cls.nodes:
             wait_until('/ready', node.is_ready)
 
-        # This is more than the mailbox and the publishers' windows hold, so the tests run beside a hung subscriber.
-        cls.flood = {stream: texts_of(stream, 1500, 40_000) for stream in ('flood-1', 'flood-2')}
+        # The tests run beside a hung subscriber. The first stream has 110 MB, which is more than the mailbox,
+        # the window and the 64 MiB at its publisher hold.
+        cls.flood = {stream: texts_of(stream, count, 40_000) for stream, count in (('flood-1', 5500), ('flood-2', 500))}
         for stream, texts in cls.flood.items():
             produce(stream, texts, [cls.nodes[0].ingest])
 

@@ -59,6 +59,7 @@ net::Task<void> Departure::run() {
         later_tasks_ = shutdown_->time_of_tasks_after(ShutdownPhase::ClusterExiting, is_task_of_application);
         co_await first_round();
         co_await second_round();
+        co_await send_queued();
         co_await end_routing();
         co_await flush();
     }
@@ -100,6 +101,8 @@ void Departure::begin(ShutdownReason reason) {
         flush_ = std::make_shared<LeaveFlush>(*transport_control_);
         flush_->mark(core_.state()->latest()); // a peer may be removed before the wait begins
     }
+    if (const auto queues = queues_.lock(); queues && is_leave(reason))
+        queues->on_leave_begun(runtime_.monotonic_now());
     shutdown_->start(reason);
 }
 
@@ -226,7 +229,7 @@ net::Task<void> Departure::second_round() {
     auto arrivals = work_off_arrivals(rounds_end());
     static_cast<void>(co_await std::move(arrivals));
     auto mailboxes = work_off_mailboxes(rounds_end());
-    static_cast<void>(co_await std::move(mailboxes));
+    co_await std::move(mailboxes);
 }
 
 net::Task<void> Departure::flush() {
@@ -268,7 +271,7 @@ net::Task<void> Departure::drain() {
     const bool have_arrived = co_await std::move(arrivals);
     has_given_up_arrivals_ = !have_arrived;
     auto mailboxes = work_off_mailboxes(last_calls_end);
-    static_cast<void>(co_await std::move(mailboxes));
+    co_await std::move(mailboxes);
 }
 
 /// Nothing can cancel a plain handler, so the workers get the rest of the phase.
@@ -343,8 +346,14 @@ std::vector<const MailboxList*> Departure::mailbox_lists() const {
     return {&handlers->mailboxes_on_loops, &handlers->mailboxes_on_executors};
 }
 
-net::Task<bool> Departure::work_off_mailboxes(End end) {
-    return waiter_.work_off(std::make_shared<MailboxRound>(mailbox_lists(), stopping_calls_), std::move(end));
+net::Task<void> Departure::work_off_mailboxes(End end) {
+    auto mailboxes = waiter_.work_off(std::make_shared<MailboxRound>(mailbox_lists(), stopping_calls_), end);
+    static_cast<void>(co_await std::move(mailboxes));
+
+    if (const auto queues = queues_.lock()) {
+        auto readers = waiter_.work_off(queues->mark_unread(), std::move(end));
+        static_cast<void>(co_await std::move(readers));
+    }
 }
 
 net::Task<bool> Departure::work_off_arrivals(End end) {

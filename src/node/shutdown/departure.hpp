@@ -68,6 +68,7 @@ public:
     // detail::LeaveSteps
     void work_off(std::shared_ptr<detail::LeaveBacklog> backlog, UniqueFunction<void()> done) override;
     void add_feeder(std::weak_ptr<mail::Mailbox> queue) override { port_.feeders.add(std::move(queue)); }
+    void set_queues(std::weak_ptr<detail::LeaveQueues> queues) override;
     bool has_handlers() const override;
     UniqueFunction<void()> add_router() override;
     bool needs_routing(const std::string& group, bool through_rounds) override;
@@ -106,6 +107,7 @@ private:
     net::Task<void> close_transport();
 
     // departure_routing.cpp: the steps of shard groups and topics
+    net::Task<void> send_queued();
     net::Task<void> end_routing();
     net::Task<void> route_briefly(std::shared_ptr<BriefRouting> routing);
     net::Task<void> work_off_for_service(std::shared_ptr<detail::LeaveBacklog> backlog,
@@ -114,7 +116,8 @@ private:
     void log_routing_end(const std::string& group, Routing end) const;
 
     // What the steps wait for.
-    net::Task<bool> work_off_mailboxes(End end);
+    /// And then the readers of queues.
+    net::Task<void> work_off_mailboxes(End end);
     /// The node's tells to itself and the port's feeders, whose tells are in no handler's mailbox
     /// yet.
     net::Task<bool> work_off_arrivals(End end);
@@ -148,6 +151,7 @@ private:
     std::optional<HeldPhase> held_;
     std::vector<StoppingCall> stopping_calls_;
     std::shared_ptr<LeaveFlush> flush_; ///< null unless the node was asked to leave, and has sessions
+    std::weak_ptr<detail::LeaveQueues> queues_;
     std::shared_ptr<BriefRouting> brief_routing_;
     Routing routing_ = Routing::Needed; ///< through the rounds
     /// Owned by each group that routes through the rounds, until it has ended.

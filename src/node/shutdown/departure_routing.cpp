@@ -19,10 +19,31 @@ net::Task<void> Departure::work_off_for_service(std::shared_ptr<detail::LeaveBac
     if (!service_waits_.stopping()) done();
 }
 
+void Departure::set_queues(std::weak_ptr<detail::LeaveQueues> queues) {
+    queues_ = std::move(queues);
+    if (const auto late = queues_.lock(); late && reason() && is_graceful())
+        late->on_leave_begun(runtime_.monotonic_now());
+}
+
+/// It follows the rounds, so that a peer that is stuck takes no time from this node's own backlog. Some of
+/// the messages may be for this node.
+net::Task<void> Departure::send_queued() {
+    const auto queues = queues_.lock();
+    if (!queues) co_return;
+    auto sent = waiter_.work_off(queues->unsent(), rounds_end());
+    static_cast<void>(co_await std::move(sent));
+    if (!queues->has_sent_late()) co_return;
+    auto arrivals = work_off_arrivals(rounds_end());
+    static_cast<void>(co_await std::move(arrivals));
+    auto mailboxes = work_off_mailboxes(rounds_end());
+    co_await std::move(mailboxes);
+}
+
 bool Departure::has_handlers() const {
     if (are_phases_over_ || !is_graceful() ||
         !config_.shutdown_phase(ShutdownPhase::BeforeActorSystemTerminate).enabled)
         return false;
+    if (const auto queues = queues_.lock(); queues && queues->has_readers()) return true;
     return port_.handler_responders.opened() != 0 ||
            std::ranges::any_of(mailbox_lists(), [](const MailboxList* list) { return list->was_used(); });
 }

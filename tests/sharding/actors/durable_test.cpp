@@ -394,15 +394,14 @@ TEST_F(DurableNodes, APublishedTellIsCopiedInTheCall) {
     EXPECT_EQ(heard, "first");
 }
 
-TEST_F(DurableNodes, APublicationThatIsDroppedAfterTheCommitGetsAWarning) {
+TEST_F(DurableNodes, APublicationThatIsTooLargeFailsItsTurn) {
     add_journals(1);
     auto topics = Topics::start(world[0].daemon()).value();
     const auto news = topics.subscribe("news", [](const Delivery&) {}).value();
     const std::string large(NodeInternals{world[0].daemon()}.messenger().tell_bytes_max() + 1, 'x');
     play("!", [&](Journal& self) { self.entity_context().publish(topics, "news", text(large)); });
-    EXPECT_TRUE(write("a", "!"));
-    run_for(1s);
-    EXPECT_EQ(world[0].log->count("sharding.topics.publication_dropped"), 1U);
+    EXPECT_FALSE(write("a", "!"));
+    EXPECT_EQ(read("a"), "");
 }
 
 TEST_F(DurableNodes, AMessageThatCannotArriveFailsItsTurn) {
