@@ -40,6 +40,7 @@ muster_actors_sources = files(
     'store_access/shape_registry.cpp',
     'store_access/shape_table.cpp',
     'store_access/side_watch.cpp',
+    'store_access/site_check.cpp',
     'store_access/storage.cpp',
     'store_access/store_alarms.cpp',
     'store_access/store_health.cpp',
