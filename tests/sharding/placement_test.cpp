@@ -334,6 +334,101 @@ TEST(EveryPlacement, AnyMixOfHostsSettlesWithAdviceThatIgnoresTheirOrder) {
     }
 }
 
+NodeId add_newer_build(Fleet& fleet) {
+    const NodeId node = fleet.add();
+    fleet.host(node).nested_fields = 1;
+    return node;
+}
+
+TEST(MixedBuilds, NoShardReturnsToAnOlderBuildDuringAnUpdateInAnyOrder) {
+    for (std::uint64_t seed = 0; seed < 90; ++seed) {
+        SCOPED_TRACE(seed);
+        sim::Random random{seed};
+        const std::size_t size = 2 + random.below(8);
+        Fleet fleet{all_placements.at(seed % 3), 60, size};
+        std::vector<NodeId> old;
+        for (const auto& host : fleet.hosts) old.push_back(Fleet::id(host));
+        std::set<Shard> upgraded;
+        for (std::size_t added = 0; added < size || !old.empty();) {
+            std::vector<ShardAt> moves;
+            if (old.empty() || fleet.hosts.size() == 1 || (added < size && random.chance(1, 2))) {
+                add_newer_build(fleet);
+                ++added;
+                moves = fleet.settle();
+            } else {
+                std::swap(old[random.below(old.size())], old.back());
+                moves = fleet.leave(old.back());
+                old.pop_back();
+            }
+            for (const ShardAt& move : moves) {
+                if (fleet.host(move.node).nested_fields == 1) upgraded.insert(move.shard);
+                ASSERT_EQ(fleet.host(move.node).nested_fields, upgraded.count(move.shard));
+            }
+        }
+        if (all_placements.at(seed % 3) == ShardPlacement::Balanced) fleet.expect_shares();
+    }
+}
+
+TEST(MixedBuilds, TheShardsOfANewerHostThatLeavesOrCrashesGoToAnotherOne) {
+    for (const ShardPlacement policy : all_placements)
+        for (const bool crashes : {false, true}) {
+            Fleet fleet{policy, 60, 2};
+            const NodeId first = add_newer_build(fleet);
+            fleet.leave(Fleet::id(fleet.hosts.front()));
+            const NodeId second = add_newer_build(fleet);
+            fleet.settle();
+            const std::size_t both = fleet.load(first) + fleet.load(second);
+            ASSERT_GT(fleet.load(first), 0U);
+            crashes ? fleet.crash(first) : void(fleet.leave(first));
+            fleet.settle();
+            EXPECT_GE(fleet.load(second), both);
+        }
+}
+
+TEST(MixedBuilds, ACanaryGetsItsShareAndAtMostAsMuchAgainFromLeavers) {
+    Fleet fleet{ShardPlacement::Balanced, 100, 19};
+    const NodeId canary = add_newer_build(fleet);
+    fleet.settle();
+    EXPECT_EQ(fleet.load(canary), 5U);
+    for (std::size_t i = 0; i < 10; ++i) fleet.leave(Fleet::id(fleet.hosts.front()));
+    EXPECT_EQ(fleet.load(canary), 20U);
+    fleet.leave(canary);
+    fleet.expect_shares();
+}
+
+TEST(MixedBuilds, ARollbackOverloadsNoHostAndEndsBalanced) {
+    constexpr std::size_t size = 11;
+    Fleet fleet{ShardPlacement::Balanced, 100, size};
+    for (auto& host : fleet.hosts) host.nested_fields = 1;
+    for (std::size_t step = 0; step < size; ++step) {
+        fleet.leave(Fleet::id(fleet.hosts.front()));
+        fleet.add();
+        fleet.settle();
+        for (const auto& host : fleet.hosts) EXPECT_LE(fleet.load(Fleet::id(host)), 200 / (size - 1));
+    }
+    fleet.expect_shares();
+}
+
+TEST(MixedBuilds, AnIdleOlderHostDoesNotKeepTheNewerOnesFromBalancing) {
+    Fleet fleet{ShardPlacement::Balanced, 60, 1};
+    fleet.hosts.front().nested_fields = 1;
+    const NodeId older = fleet.add();
+    const NodeId newer = add_newer_build(fleet);
+    fleet.settle();
+    EXPECT_EQ(fleet.load(older), 0U);
+    EXPECT_EQ(fleet.load(newer), 30U);
+}
+
+TEST(MixedBuilds, HealthCountsBeforeTheBuild) {
+    for (const ShardPlacement policy : all_placements) {
+        Fleet fleet{policy, 30, 2};
+        const NodeId newer = add_newer_build(fleet);
+        fleet.host(newer).health = Health::Failing;
+        fleet.leave(Fleet::id(fleet.hosts.front()));
+        EXPECT_EQ(fleet.load(newer), 0U);
+    }
+}
+
 void use_up_attempts(FailedBegins& failures, Shard shard, Instant now) {
     EXPECT_FALSE(failures.on_failed(shard, now));
     EXPECT_FALSE(failures.on_failed(shard, now));

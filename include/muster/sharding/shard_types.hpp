@@ -29,6 +29,9 @@ struct ShardStart {
 };
 
 /// With every placement, a shard whose begin keeps failing tries another host.
+/// While the state of an entity type has more nested fields on some hosts, no shard moves from those hosts to
+/// the others for balance. A shard that must move prefers them, and unless it is Sticky, only up to twice a
+/// host's share.
 /// All nodes must have the same placement and count, so a change needs a stop of the group on all nodes.
 enum class ShardPlacement : std::uint8_t {
     Spread, ///< owner_of("/shards/NAME/SHARD") among the hosts; a join moves the newcomer's share

@@ -82,6 +82,7 @@ public:
     template <class T>
     void node();
     std::string take() && { return std::move(text_); }
+    std::uint64_t nested_fields() const noexcept { return nested_fields_; }
 
 private:
     void open(std::string_view word) { text_.append(word).push_back('<'); }
@@ -199,11 +200,17 @@ private:
     }
     template <class T, std::size_t... place>
     void fields(std::index_sequence<place...> /*places*/) {
+        if (!text_.empty()) nested_fields_ += sizeof...(place);
         if (!define<T>("struct")) return;
         // All or none, since compilers differ in which neighbours of a volatile field have an address.
         [[maybe_unused]] constexpr bool are_named = (HasFieldAddress<T, place> && ...);
         (field<T, place, are_named>(), ...);
         close();
+    }
+    template <class T>
+    void opaque_class() {
+        if (!text_.empty()) nested_fields_ += boost::serialization::version<T>::value;
+        text_ += "class";
     }
     template <class T>
     void object() {
@@ -214,7 +221,7 @@ private:
             fields<T>(std::make_index_sequence<count_fields<T>()>{});
         else if constexpr (has_serialize<OArchive, T>() || has_serialize<IArchive, T>() || BoostUuid<T> ||
                            !std::is_default_constructible_v<T>)
-            text_ += "class";
+            opaque_class<T>();
         else if constexpr (is_actor_address<T>)
             text_ += "actor_address";
         else if constexpr (is_chrono<T>)
@@ -295,6 +302,7 @@ private:
 
     std::string text_;
     std::vector<const void*> defined_;
+    std::uint64_t nested_fields_ = 0;
 };
 
 template <class T>
@@ -328,6 +336,15 @@ std::string shape_of() {
     } else {
         return "unknown";
     }
+}
+
+/// Counts the fields of the structs inside a T, and the versions of the classes there. So it is higher in a
+/// build that has appended such a field.
+template <class T>
+std::uint64_t nested_fields_of() {
+    ShapeWriter writer;
+    if constexpr (HasDefaultSerializer<T>) writer.node<T>();
+    return writer.nested_fields();
 }
 
 /// From the name in the ABI, on which compilers agree.

@@ -48,6 +48,7 @@ public:
         /// Of a host. Absent: it takes no shard before on_prepared().
         std::optional<sharding::HostTraits> traits = sharding::HostTraits{sharding::HostKind::Shards};
         sharding::StopRank stop_rank{};
+        std::uint64_t nested_fields = 0;    ///< as in GroupSettings
         sharding::EntitiesOf entities_of{}; ///< for prefetching; needs ShardHost::entities
         sharding::UnloadSome unload_some{};
 

@@ -89,6 +89,7 @@ private:
     }
 
     bool may_give(const Part& from, const Part& to) const {
+        if (to.seat->has_older_build_than(*from.seat)) return false;
         const bool is_overloaded = excess(from) - weights_ >= share(from);
         if (excess(from) - excess(to) <= weights_ || (from.age < to.age && !is_overloaded)) return false;
         return std::ranges::any_of(from.movable, [&](Shard shard) { return to.seat->welcomes(shard); });
@@ -114,7 +115,8 @@ private:
                 move(*from, *to);
                 return true;
             }
-            if (to->seat->host->shunned.empty()) break; // the other hosts have even less of a claim
+            // The other hosts have even less of a claim.
+            if (to->seat->host->shunned.empty() && !plan_.has_mixed_builds()) break;
             to->is_served = true;
         }
         return false;

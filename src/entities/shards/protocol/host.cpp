@@ -29,7 +29,9 @@ void Host::on(NodeId from, const Suggest& suggest) {
         // An advisor behind a broken link lacks the target's standing. The target would pass the shard back.
         const Standing* const standing = standings_.of(target);
         const bool is_shunned = standing != nullptr && std::ranges::binary_search(standing->shunned, shard);
-        if (is_free && !is_shunned && !homeless_.contains(shard) && target != roster_.self() &&
+        // An advisor of 0.15.0 does not know which build is older.
+        const bool is_older = standing != nullptr && standing->nested_fields.count < settings_.nested_fields;
+        if (is_free && !is_shunned && !is_older && !homeless_.contains(shard) && target != roster_.self() &&
             roster_.participant(target))
             departures_.start(shard, target, from);
         else

@@ -29,7 +29,9 @@ auto fields_of(Value& v) {
         return std::tie(v.number);
     else if constexpr (std::is_same_v<T, Standing>)
         return std::tie(v.hail, v.is_ready, v.is_leaving, v.is_failing, v.weight, v.shunned, v.pinned,
-                        v.epoch, v.is_sending, v.misfit, v.offer_limit);
+                        v.epoch, v.is_sending, v.misfit, v.offer_limit, v.nested_fields);
+    else if constexpr (std::is_same_v<T, NestedFields>)
+        return std::tie(v.count);
     else if constexpr (std::is_same_v<T, OfferLimit>)
         return std::tie(v.bytes);
     else if constexpr (std::is_same_v<T, Offer>)
@@ -128,6 +130,7 @@ struct FieldReader {
     template <class T>
     bool get(T& value) {
         [[maybe_unused]] std::uint64_t number = 0;
+        if (std::is_same_v<T, NestedFields> && in.empty()) return true;
         if constexpr (std::is_scalar_v<T>) {
             if (!get_number(number) || number > highest_of<T>()) return false;
             value = static_cast<T>(number);

@@ -52,6 +52,11 @@ struct OfferLimit {
     std::uint64_t bytes = limits::state_bytes_max;
     bool operator==(const OfferLimit&) const = default;
 };
+/// GroupSettings::nested_fields. It ends its message, and 0.15.0 does not send it.
+struct NestedFields {
+    std::uint64_t count = 0;
+    bool operator==(const NestedFields&) const = default;
+};
 /// What others need to know to choose targets. It is sent to all whenever it changes.
 struct Standing {
     std::uint64_t hail = 0; ///< the one that this answers, or 0
@@ -65,6 +70,7 @@ struct Standing {
     bool is_sending = false;      ///< it is leaving, and its last messages are still to come.
     std::string misfit{};         ///< why the stored states do not fit this host, if they do not
     OfferLimit offer_limit{};
+    NestedFields nested_fields{};
     bool operator==(const Standing&) const = default;
 };
 

@@ -26,10 +26,17 @@ bool MovePlan::Seat::welcomes(Shard shard) const noexcept {
     return fitness_of(*host, shard) == Fitness::Healthy;
 }
 
-MovePlan::MovePlan(std::span<const Placement::Host> hosts, std::span<const Placement::Position> shards)
-    : shards_(shards), owners_(shards.size()), is_fixed_(shards.size()) {
+MovePlan::MovePlan(ShardPlacement policy, std::span<const Placement::Host> hosts,
+                   std::span<const Placement::Position> shards)
+    : policy_(policy), shards_(shards), owners_(shards.size()), is_fixed_(shards.size()) {
     seats_.reserve(hosts.size());
     for (const Placement::Host& host : hosts) seats_.push_back({id_of(host.member.unique_address()), &host});
+    for (const Placement::Host& host : hosts) {
+        if (host.health == Placement::Health::Leaving) continue;
+        weights_ += host.weight;
+        oldest_build_ = std::min(oldest_build_, host.nested_fields);
+        newest_build_ = std::max(newest_build_, host.nested_fields);
+    }
     std::ranges::sort(seats_, {}, &Seat::id);
     for (std::size_t shard = 0; shard < shards.size(); ++shard) {
         const Placement::Position& position = shards[shard];
@@ -65,6 +72,13 @@ bool MovePlan::may_move(Shard shard) const noexcept {
     return !is_fixed_[shard] && !shards_[shard].is_pinned && !must_move(shard);
 }
 
+/// A host that runs twice its share counts as the oldest build. Otherwise a canary, or the last new host of a
+/// rollback, would get the shards of all leavers. Sticky shards have no shares.
+std::uint64_t MovePlan::build_rank_of(const Seat& seat) const noexcept {
+    const bool has_room = seat.load * weights_ < 2 * shards_.size() * seat.host->weight;
+    return has_room || policy_ == ShardPlacement::Sticky ? seat.host->nested_fields : oldest_build_;
+}
+
 /// A shard that has an owner moves only to a better one. So one that fails everywhere comes to rest.
 std::span<MovePlan::Seat* const> MovePlan::forced_targets(Shard shard) {
     targets_.clear();
@@ -79,6 +93,11 @@ std::span<MovePlan::Seat* const> MovePlan::forced_targets(Shard shard) {
         best = fitness;
         targets_.push_back(&seat);
     }
+    if (!has_mixed_builds()) return targets_;
+
+    std::uint64_t newest = 0;
+    for (const Seat* const seat : targets_) newest = std::max(newest, build_rank_of(*seat));
+    std::erase_if(targets_, [&](const Seat* seat) { return build_rank_of(*seat) < newest; });
     return targets_;
 }
 

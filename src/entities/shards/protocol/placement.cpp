@@ -68,8 +68,9 @@ std::optional<Shard> plan_spread(MovePlan& plan, RendezvousCache& owners, const 
         hashes += cost;
 
         MovePlan::Seat* wanted = plan.find(owners.owner(shard));
-        if (wanted->welcomes(shard)) {
-            if (plan.must_move(shard) || (plan.may_move(shard) && plan.owner(shard) != wanted))
+        if (wanted->welcomes(shard) && !(plan.must_move(shard) && plan.has_mixed_builds())) {
+            const MovePlan::Seat* const owner = plan.owner(shard);
+            if (plan.must_move(shard) || (owner != wanted && !wanted->has_older_build_than(*owner)))
                 plan.assign(shard, *wanted);
             continue;
         }
@@ -88,7 +89,7 @@ Placement::Placement(const std::string& group, std::uint32_t count)
 
 Placement::Advice Placement::advise(ShardPlacement policy, std::span<const Host> hosts,
                                     std::span<const Position> shards) {
-    MovePlan plan{hosts, shards};
+    MovePlan plan{policy, hosts, shards};
     std::optional<Shard> stopped_at;
     switch (policy) {
     case ShardPlacement::Spread: stopped_at = plan_spread(plan, owners_, key_front_, shards); break;

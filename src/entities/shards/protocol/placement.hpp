@@ -26,7 +26,8 @@ public:
         Member member; ///< for the id, the age and the app_version
         std::uint32_t weight = 1;
         Health health = Health::Healthy;
-        std::vector<Shard> shunned{}; ///< FailedBegins::shunned(), ascending
+        std::vector<Shard> shunned{};    ///< FailedBegins::shunned(), ascending
+        std::uint64_t nested_fields = 0; ///< as in GroupSettings; a host with more has a *newer build*
     };
     /// What is known of one shard.
     struct Position {
@@ -45,7 +46,7 @@ public:
 
     /// One advise() stops before it would hash more pairs of a shard and a host, so that the loop stays
     /// responsive. That many take a few milliseconds. The limit leaves out the second choice for a shard that
-    /// must move and whose first choice is unhealthy.
+    /// must move, if its first choice is unhealthy or the hosts have different builds.
     static constexpr std::size_t hashes_per_batch = 25'000;
     static constexpr std::chrono::milliseconds batch_pause{1};
 

@@ -21,6 +21,9 @@ struct GroupSettings {
     /// Absent: the node only sends, until GroupCore::on_prepared().
     std::optional<HostTraits> traits = HostTraits{};
     bool has_restarted_often = false; ///< so it asks the others whether it is in a crash loop
+    /// Higher in a build whose states have more fields inside their fields. A host with fewer cannot change
+    /// all of such a state.
+    std::uint64_t nested_fields = 0;
 };
 
 /// Failures that are logged and counted.

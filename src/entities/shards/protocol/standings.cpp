@@ -98,7 +98,8 @@ void Standings::publish() {
             .epoch = own_.epoch,
             .is_sending = is_sending,
             .misfit = misfit_,
-            .offer_limit = settings_.offer_limit};
+            .offer_limit = settings_.offer_limit,
+            .nested_fields = {settings_.nested_fields}};
     if (shuns_all) {
         own_.shunned.resize(settings_.count);
         std::iota(own_.shunned.begin(), own_.shunned.end(), Shard{0});
@@ -186,8 +187,8 @@ std::vector<Placement::Host> Standings::hosts() const {
     for (const auto& [id, peer] : peers_) {
         const Roster::Entry* const entry = roster_.participant(id);
         if (entry && entry->is_host() && peer.standing && peer.standing->is_ready)
-            all.push_back(
-                {entry->member, peer.standing->weight, health_of(id, peer), peer.standing->shunned});
+            all.push_back({entry->member, peer.standing->weight, health_of(id, peer), peer.standing->shunned,
+                           peer.standing->nested_fields.count});
     }
     return all;
 }
