@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/// The location of the entity store. Only Config::entity_store gets its password.
+/// The settings of entities. Only Config::entity_store gets the password of their store.
 #include "draft.hpp"
 
 #include "base/store_location.hpp"
@@ -31,6 +31,9 @@ void add_entity_store_settings(Settings& s, Draft& d) {
     s.add("entity-store", single(Value::Kind::Text, "LOCATION", parse, print),
           "Database of a program that stores entities: sqlite:PATH or a postgresql:// URL. Passwords are not "
           "shown.");
+    s.add("drop-newer-fields", boolean(d.config.node.daemon.drops_newer_fields),
+          "For a rollback: lets a turn change a field of its state although that loses the fields that a "
+          "newer build has appended inside it.");
 }
 
 } // namespace muster::config

@@ -195,8 +195,9 @@ constexpr LogRow entities_log_codes[] = {
      "an operator has [changed a type's shapes]; the tag is in `forgotten` or `assumed`"},
     {{"sharding.state.fields_lost"},
      "warning",
-     "the entity `key` has changed a state whose [own `Serializer`] does not write back all stored bytes, so "
-     "the fields of a newer program may be lost; once per activation"},
+     "the entity `key` has changed `field` and lost the fields of a newer program there, under "
+     "`drop-newer-fields` or because its [own `Serializer`] does not write back all stored bytes; once per "
+     "activation"},
     {{"sharding.state.oversized"},
      "warning",
      "the entity `key` has written a state of over 100 kB, with its `bytes`; at most once in 10 s per type"},

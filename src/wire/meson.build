@@ -4,7 +4,7 @@ muster_wire_sources = files(
         'payload.cpp', 'payload_sink.cpp', 'reference.cpp', 'session_frames.cpp', 'shape.cpp', 'shape_fit.cpp', 'tell.cpp',
         'backlog_bound.cpp', 'held_recipients.cpp', 'recipient_gate.cpp', 'unknown_fields.cpp', 'archive_losses.cpp', 'shard_report.cpp',
         'declaration.cpp', 'shape_directory.cpp', 'shared_links.cpp', 'manifest_owners.cpp',
-        'value_parts.cpp', 'known_values.cpp', 'part_matches.cpp', 'removed_values.cpp', 'unknown_fields_merge.cpp', 'message_digest.cpp')
+        'value_parts.cpp', 'message_digest.cpp')
 # A unit's size must not divide the number of files (src/meson.build).
 wire_options = layer_options + (muster_wire_sources.length() % unit_sources == 0 ? [larger_unit_size] : [])
 muster_wire_lib = static_library('muster_wire', muster_wire_sources,

@@ -1,14 +1,89 @@
 // SPDX-License-Identifier: Apache-2.0
-/// How the unknown fields of a stored value are found.
 #include "unknown_fields.hpp"
 
-#include "known_values.hpp"
-#include "part_matches.hpp"
+#include "value_parts.hpp"
 #include <algorithm>
 #include <array>
+#include <map>
 
 namespace muster::wire {
 namespace {
+
+/// Whether it is a number, an enum or a string, or a sequence of those. Such a value cannot gain fields.
+bool cannot_gain_fields(const Shape& shape, const Shape::Node& node) noexcept {
+    using enum Shape::Kind;
+    const bool is_sequence = node.kind == List || node.kind == Array || node.kind == Option;
+    const Shape::Node& item = is_sequence ? shape[node.parts.front()] : node;
+    return !ValueParts::is_compound(item) && !item.is_object() && item.kind != Unknown;
+}
+
+/// All that ValueParts reads of a value.
+struct SplitValue {
+    /// Nothing if the value cannot be taken apart.
+    static std::optional<SplitValue> of(const Shape& shape, const Shape::Node& node,
+                                        std::string_view bytes) try {
+        if (!ValueParts::is_compound(node)) return std::nullopt;
+        ValueParts parts{shape, node, bytes};
+        SplitValue split{.version = parts.version()};
+        while (const auto part = parts.next()) split.parts.push_back(*part);
+        split.rest = parts.rest();
+        return split;
+    } catch (const Failure&) {
+        return std::nullopt;
+    }
+
+    std::uint32_t version = 0;
+    std::vector<ValuePart> parts{};
+    std::string_view rest{};
+};
+
+/// The signs of unknown fields in one value. They do not depend on the order of a hash table.
+class FieldSigns {
+public:
+    FieldSigns(const Shape& shape, const Shape::Node& node, std::string_view bytes) {
+        add(shape, node, bytes, 0);
+    }
+
+    /// Whether the value has fields that `own`, the reader's encoding of it, lacks.
+    bool exceed(const FieldSigns& own) const {
+        return has_longer_struct_ || std::ranges::any_of(opaque_, [&own](const auto& one) {
+                   const auto theirs = own.opaque_.find(one.first);
+                   return theirs == own.opaque_.end() || one.second > theirs->second;
+               });
+    }
+
+private:
+    void add(const Shape& shape, const Shape::Node& node, std::string_view bytes, std::size_t depth) {
+        if (bytes.empty() || has_longer_struct_ || cannot_gain_fields(shape, node)) return;
+        const auto split = depth < Shape::depth_max ? SplitValue::of(shape, node, bytes) : std::nullopt;
+        if (!split || node.kind == Shape::Kind::Class) {
+            auto& [version, size] = opaque_[&node];
+            version = std::max(version, split ? split->version : 0);
+            size += bytes.size();
+            return;
+        }
+        has_longer_struct_ = node.kind == Shape::Kind::Struct && !split->rest.empty();
+        for (const ValuePart& part : split->parts)
+            add(shape, shape[node.parts[part.index]], part.bytes, depth + 1);
+    }
+
+    bool has_longer_struct_ = false;
+    /// The highest version and the total bytes of the values into which the shape does not look, such as
+    /// those of a class. A higher version has unknown fields, and so have more bytes of the same version.
+    std::map<const Shape::Node*, std::pair<std::uint32_t, std::size_t>> opaque_;
+};
+
+bool holds_unknown_fields(const Shape& shape, const Shape::Node& node, std::string_view stored,
+                          std::string_view own) {
+    return stored != own && FieldSigns{shape, node, stored}.exceed(FieldSigns{shape, node, own});
+}
+
+/// Nothing unless the state has fields.
+std::optional<SplitValue> split_state(const Shape& shape, std::string_view bytes) {
+    const Shape::Node& root = shape.root();
+    if (!root.is_object() && root.kind != Shape::Kind::Tuple) return std::nullopt;
+    return SplitValue::of(shape, root, without_marker(shape, bytes));
+}
 
 /// A hash table inside a serialize() changes only the order of its object's bytes.
 bool have_same_bytes(std::string_view one, std::string_view other) {
@@ -19,110 +94,71 @@ bool have_same_bytes(std::string_view one, std::string_view other) {
     return std::ranges::all_of(surplus, [](std::ptrdiff_t count) { return count == 0; });
 }
 
-class PlaceSearch {
-public:
-    using Place = UnknownFields::Place;
+/// Whether the stored state has the reader's fields, and any further ones after them. In a class, only the
+/// reader's own bytes show where the fields of its serialize() end.
+bool have_same_front(const Shape::Node& root, const SplitValue& stored, const SplitValue& own) {
+    if (root.kind != Shape::Kind::Class) return stored.parts.size() == own.parts.size() && own.rest.empty();
+    return stored.version > own.version && have_same_bytes(stored.rest.substr(0, own.rest.size()), own.rest);
+}
 
-    explicit PlaceSearch(const Shape& shape) noexcept : shape_(shape) {}
+std::string varint_of(std::uint64_t value) {
+    std::array<std::byte, varint_bytes_max> buffer{};
+    const std::byte* const end = put_varint(buffer.data(), value);
+    return {reinterpret_cast<const char*>(buffer.data()), static_cast<std::size_t>(end - buffer.data())};
+}
 
-    std::optional<Place> find(const Shape::Node& node, std::string_view stored, std::string_view own,
-                              std::size_t depth) const {
-        if (stored.empty() || stored == own || is_plain(shape_, node)) return std::nullopt;
-        const auto theirs = split_value(shape_, node, stored, depth);
-        const auto ours = theirs ? split_value(shape_, node, own, depth) : std::nullopt;
-        const auto matches = ours ? pair_parts(node, *theirs, *ours, depth) : std::nullopt;
-        if (!matches) return whole(stored, own);
-
-        Place place{.version = theirs->version};
-        if (node.kind == Shape::Kind::Class) {
-            if (theirs->version < ours->version) return std::nullopt;
-            // Only the reader's own bytes show where the fields of its serialize() end.
-            if (theirs->version == ours->version ||
-                !have_same_bytes(theirs->rest.substr(0, ours->rest.size()), ours->rest))
-                return whole(stored, own);
-            place.bytes = theirs->rest.substr(ours->rest.size());
-        } else if (node.kind == Shape::Kind::Struct) {
-            place.bytes = theirs->rest;
-        }
-        for (std::size_t i = 0; i < ours->parts.size(); ++i) {
-            const ValuePart& part = ours->parts[i];
-            const std::string_view source = theirs->parts[matches->sources[i]].bytes;
-            if (auto inner = find(shape_[node.parts[part.index]], source, part.bytes, depth + 1)) {
-                inner->part = i;
-                place.inner.push_back(*std::move(inner));
-            }
-        }
-        if (place.bytes.empty() && place.inner.empty()) return std::nullopt;
-        return place;
-    }
-
-private:
-    /// Where the fields cannot be told apart, a stored value that is longer than the reader's has unknown
-    /// ones.
-    static std::optional<Place> whole(std::string_view stored, std::string_view own) {
-        if (stored.size() <= own.size()) return std::nullopt;
-        return Place{.is_whole = true, .bytes = std::string{stored}};
-    }
-
-    /// Finds the stored part from which each own one was decoded. A hash table may have changed their order.
-    std::optional<PartMatches> pair_parts(const Shape::Node& node, const SplitValue& theirs,
-                                          const SplitValue& ours, std::size_t depth) const {
-        using enum Shape::Kind;
-        if (theirs.head != ours.head || theirs.parts.size() != ours.parts.size()) return std::nullopt;
-        const bool may_reorder = node.kind == List || node.kind == Set || node.kind == Map;
-        if (!may_reorder || do_parts_agree(node, theirs, ours, node.kind == Map ? 2 : 1, depth))
-            return PartMatches::in_order(ours.parts.size());
-        PartMatches matches = PartMatches::of(shape_, node, theirs, ours);
-        if (std::ranges::count(matches.sources, PartMatches::none) != 0) return std::nullopt;
-        return matches;
-    }
-
-    bool do_parts_agree(const Shape::Node& node, const SplitValue& theirs, const SplitValue& ours,
-                        std::size_t stride, std::size_t depth) const {
-        if (theirs.head != ours.head || theirs.parts.size() != ours.parts.size()) return false;
-        for (std::size_t i = 0; i < ours.parts.size(); i += stride)
-            if (!agrees(shape_[node.parts[ours.parts[i].index]], theirs.parts[i].bytes, ours.parts[i].bytes,
-                        depth + 1))
-                return false;
-        return true;
-    }
-
-    /// Whether they are equal in all fields that both have.
-    bool agrees(const Shape::Node& node, std::string_view stored, std::string_view own,
-                std::size_t depth) const {
-        if (stored.empty() || stored == own) return true;
-        const auto theirs = split_value(shape_, node, stored, depth);
-        const auto ours = theirs ? split_value(shape_, node, own, depth) : std::nullopt;
-        if (!ours) return false;
-        if (node.kind == Shape::Kind::Class)
-            return theirs->rest.starts_with(ours->rest) || ours->rest.starts_with(theirs->rest);
-        if (do_parts_agree(node, *theirs, *ours, 1, depth)) return true;
-        return (node.kind == Shape::Kind::Set || node.kind == Shape::Kind::Map) &&
-               known_digest(shape_, node, stored) == known_digest(shape_, node, own);
-    }
-
-    const Shape& shape_;
-};
-
-bool lie_in_container(const Shape& shape, const Shape::Node& node, const UnknownFields::Place& place) {
-    if (place.is_whole || (!node.is_object() && node.kind != Shape::Kind::Tuple)) return true;
-    return std::ranges::any_of(place.inner, [&](const UnknownFields::Place& inner) {
-        return lie_in_container(shape, shape[node.parts[inner.part]], inner);
-    });
+std::string path_of_field(const Shape::Part& field) {
+    return field.name.empty() ? "state" : "state." + field.name;
 }
 
 } // namespace
 
 std::optional<UnknownFields> UnknownFields::find(const Shape& reader, std::string_view stored,
                                                  std::string_view own) {
-    own = without_marker(reader, own);
-    auto root = PlaceSearch{reader}.find(reader.root(), without_marker(reader, stored), own, 0);
-    if (!root) return std::nullopt;
-    return UnknownFields{*std::move(root), own};
+    const Shape::Node& root = reader.root();
+    const auto theirs = split_state(reader, stored);
+    const auto ours = split_state(reader, own);
+    UnknownFields found;
+    if (theirs && ours && have_same_front(root, *theirs, *ours)) {
+        found.trailing_ = theirs->rest.substr(ours->rest.size());
+        found.version_ = theirs->version;
+        for (std::size_t i = 0; i < ours->parts.size(); ++i) {
+            const std::string_view known = ours->parts[i].bytes;
+            const std::string_view whole = theirs->parts[i].bytes;
+            if (holds_unknown_fields(reader, reader[root.parts[i]], whole, known))
+                found.holders_.push_back({i, std::string{known}, std::string{whole}});
+        }
+    } else if (holds_unknown_fields(reader, root, without_marker(reader, stored),
+                                    without_marker(reader, own))) {
+        found.holders_.push_back({std::nullopt, std::string{own}, std::string{stored}});
+    }
+    if (found.holders_.empty() && found.trailing_.empty()) return std::nullopt;
+    return found;
 }
 
-bool UnknownFields::can_be_lost(const Shape& reader) const {
-    return lie_in_container(reader, reader.root(), root_);
+UnknownFields::Merged UnknownFields::merge(const Shape& reader, std::string_view changed) const {
+    const bool is_whole = !holders_.empty() && !holders_.front().field;
+    if (is_whole && changed == holders_.front().own) return {holders_.front().stored};
+    auto state = is_whole ? std::nullopt : split_state(reader, changed);
+    if (!state) return {std::string{changed}, "state"};
+
+    Merged merged;
+    for (const Holder& holder : holders_) {
+        std::string_view& bytes = state->parts.at(*holder.field).bytes;
+        if (bytes == holder.own)
+            bytes = holder.stored;
+        else if (merged.lost_in.empty())
+            merged.lost_in = path_of_field(reader.root().parts[*holder.field]);
+    }
+
+    const std::uint32_t version = trailing_.empty() ? state->version : version_;
+    std::string fields = version != 0 ? varint_of(version) : std::string{};
+    for (const ValuePart& part : state->parts) fields += part.bytes;
+    fields.append(state->rest).append(trailing_);
+    merged.bytes = changed.substr(0, changed.size() - without_marker(reader, changed).size());
+    if (reader.root().is_object()) merged.bytes += varint_of(2 * fields.size() + (version != 0 ? 1 : 0));
+    merged.bytes += fields;
+    return merged;
 }
 
 } // namespace muster::wire

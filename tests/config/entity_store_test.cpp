@@ -31,6 +31,17 @@ TEST(EntityStoreSetting, GivesItsPasswordOnlyToTheProgram) {
     }
 }
 
+TEST(DropNewerFieldsSetting, IsOffUntilAnOperatorGivesIt) {
+    const auto drops = [](Items arguments, Items environment) {
+        return std::get<Config>(load({}, arguments, environment)).node.daemon.drops_newer_fields;
+    };
+    const ScratchFile file{"drop-newer-fields = true\n"};
+    EXPECT_FALSE(drops({}, {}));
+    EXPECT_TRUE(drops({"--drop-newer-fields"}, {}));
+    EXPECT_TRUE(drops({}, {"MUSTER_DROP_NEWER_FIELDS=true"}));
+    EXPECT_TRUE(drops({"--config", file.path()}, {}));
+}
+
 TEST(EntityStoreSetting, IsRefusedWithoutQuotingAPassword) {
     const auto error_of = [](Items arguments) {
         return std::get<EarlyExit>(load({}, std::move(arguments), {})).output;

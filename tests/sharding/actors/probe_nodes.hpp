@@ -129,6 +129,7 @@ protected:
         RemoteAdapterConfig config = world.config(node);
         config.daemon.sbr = resolver;
         config.daemon.workers = workers;
+        config.daemon.drops_newer_fields = drops_newer_fields;
         const auto seed =
             std::ranges::find_if(world.nodes, [](const auto& one) { return one->node && !one->stopped; });
         config.daemon.cluster.seed_nodes = {seed == world.nodes.end() ? world.address_of(node)
@@ -273,6 +274,7 @@ protected:
     }
 
     std::size_t workers = 0;
+    bool drops_newer_fields = false;
     SbrSettings resolver;
     ActorOptions options{.name = "probes", .count = 12};
     Scripts scripts;

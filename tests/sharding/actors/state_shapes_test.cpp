@@ -103,23 +103,16 @@ TEST_F(StateShapes, SaveKeepsAppendedFieldsToo) {
     EXPECT_EQ(get(start<Wallet<Appended>>()).value(), "500 ada ada");
 }
 
-TEST_F(StateShapes, AnOlderProgramAddsElementsAndFailsOnlyTheTurnThatChangesOne) {
+TEST_F(StateShapes, AnOlderProgramFailsOnlyTheTurnsThatChangeAFieldWithNewerOnesInside) {
     const auto newer = deploy<Account<Appended>>();
     ASSERT_TRUE(set(newer, "ada"));
     const auto older = deploy<Account<First>>();
-    ASSERT_TRUE(set(older, "line") && set(older, "line"));
-    EXPECT_THAT(set(older, "count"), FailsWith(Errc::mismatch, HasSubstr("state.lines")));
+    for (const char* const change : {"line", "count", "clear"})
+        EXPECT_THAT(set(older, change), FailsWith(Errc::mismatch, AllOf(HasSubstr("state.lines"),
+                                                                        HasSubstr("drop-newer-fields"))));
     ASSERT_TRUE(set(older, "500"));
     EXPECT_EQ(total("sharding.state.fields_lost"), 0);
     EXPECT_EQ(get(deploy<Account<Appended>>()).value(), "500 ada ada");
-}
-
-TEST_F(StateShapes, ANewElementDoesNotGetTheFieldsOfOneThatAnEarlierTurnHasRemoved) {
-    const auto newer = deploy<Account<Appended>>();
-    ASSERT_TRUE(set(newer, "ada"));
-    const auto older = deploy<Account<First>>();
-    ASSERT_TRUE(set(older, "clear") && set(older, "line") && set(older, "count"));
-    EXPECT_EQ(get(deploy<Account<Appended>>()).value(), "100 ada none");
 }
 
 TEST_F(StateShapes, SaveFailsIfItWouldLoseThem) {
@@ -158,12 +151,11 @@ TEST_F(StateShapes, ATurnOfAPlainActorThatWouldLoseThemFailsAndIsUndone) {
     const auto newer = deploy<Wallet<Appended>>();
     ASSERT_TRUE(set(newer, "ada"));
     const auto older = deploy<Careless>();
-    ASSERT_TRUE(set(older, "500") && set(older, "line"));
+    ASSERT_TRUE(set(older, "500"));
     const auto would_lose = FailsWith(Errc::mismatch, HasSubstr("state.lines"));
     EXPECT_THAT(set(older, "count"), would_lose);
     EXPECT_THAT(ask(older, "a", with<Do>("count")), would_lose);
     EXPECT_THAT(ask(older, "a", with<DoBeside>("count")), would_lose);
-    older.tell("a", with<Add>("count")).value();
     EXPECT_EQ(get(older).value(), "500");
     EXPECT_EQ(get(deploy<Wallet<Appended>>()).value(), "500 ada ada");
     EXPECT_EQ(world[1].log->count("sharding.state.fields_lost"), 0U);

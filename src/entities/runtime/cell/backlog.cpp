@@ -20,7 +20,7 @@ void Backlog::charge_to(LoopMemory* memory) {
 }
 
 void Backlog::push(EntityLetter letter, bool interleaves) {
-    letter.position = pushed_++;
+    letter.position = ++pushed_;
     letters_.add(1);
     if (letter.manifest == wake_manifest) ++wakes_;
     if (letter.is_ask_of_application()) ++asks_;
@@ -31,6 +31,14 @@ void Backlog::push(EntityLetter letter, bool interleaves) {
         bytes_of((interleaves ? interleaving_ : exclusive_).emplace_back(std::move(letter)));
     bytes_ += bytes;
     if (memory_) memory_->add(bytes);
+}
+
+void Backlog::put_back(EntityLetter letter) {
+    push(std::move(letter), false);
+    const auto first_pushed =
+        std::ranges::find_if(exclusive_, [](const EntityLetter& one) { return one.position != 0; });
+    exclusive_.back().position = 0;
+    exclusive_.splice(first_pushed, exclusive_, std::prev(exclusive_.end()));
 }
 
 void Backlog::forget(const EntityLetter& letter) noexcept {

@@ -31,6 +31,9 @@ public:
     /// Null: the letters count for no loop.
     void charge_to(LoopMemory* memory);
     void push(EntityLetter letter, bool interleaves);
+    /// For a letter that has been taken. It goes ahead of all letters that were pushed, and does not
+    /// interleave.
+    void put_back(EntityLetter letter);
     /// The oldest letter, or the oldest interleaving one. Null if there is none.
     const EntityLetter* first() const noexcept;
     const EntityLetter* first_interleaving() const noexcept {

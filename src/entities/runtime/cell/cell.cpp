@@ -235,13 +235,14 @@ bool Cell::step() {
 bool Cell::run_next_message() {
     if (life_.takes_stored_messages() && pending_)
         for (const EntityLetter& wake : pending_->backlog.take_wakes()) take_wake(Incoming::of(wake));
-    is_letter_next_ = is_letter_next_ && has_letters();
+    const bool may_take_letter = has_letters() && !pending_->hold_behind_refused_tell();
+    is_letter_next_ = is_letter_next_ && may_take_letter;
     if (life_.takes_stored_messages() && !exclusive_ && !is_letter_next_) {
-        const Saving::Step stored = saving().run_stored_message(ready_letters());
+        const Saving::Step stored = saving().run_stored_message(may_take_letter ? ready_letters() : 0);
         if (stored != Saving::Step::None) return stored == Saving::Step::Started;
         if (turns_ == 0 && must_end()) return true; // it has only waited for these
     }
-    const EntityLetter* const next = has_letters() ? next_letter() : nullptr;
+    const EntityLetter* const next = may_take_letter && has_letters() ? next_letter() : nullptr;
     if (!next) return false;
     const detail::ActorHandler* const handler =
         next->handler ? &context().type.handlers[*next->handler] : nullptr;
@@ -300,13 +301,15 @@ void Cell::run_handler(const detail::ActorHandler& handler, Incoming& message, O
                        TurnCompletion completion) {
     const std::string_view idempotency_key = take_idempotency_key(message.chain);
     if (!idempotency_key.empty() && saving().answers_repetition(message, idempotency_key)) return;
+    if (state_.can_refuse() && origin == Origin::Sender && !message.ask && !message.asker) [[unlikely]]
+        completion = keep_if_refused(handler, message);
     if (handler.is_coroutine) return run_coroutine(handler, message, origin, std::move(completion));
 
     const bool is_timed = message.time && context().options.asks_expire;
     const Instant began_at = is_timed ? loop().now() : Instant{};
     Call call{context(), key(), message};
     if (saving_) saving_->begin_turn(call);
-    if (state_.is_guarded()) [[unlikely]]
+    if (state_.checks_turn(handler.access)) [[unlikely]]
         call.checker = this;
     std::exception_ptr thrown;
     const TurnTiming timing = host_.meter().begin(watched_turns, true);
@@ -337,7 +340,7 @@ void Cell::run_coroutine(const detail::ActorHandler& handler, const Incoming& me
                         origin == Origin::Store || !handler.interleaves};
     Turn& turn = host_.turns().open(*this, plan, message);
     turn.access = handler.access;
-    if (state_.is_guarded()) turn.checker = this;
+    if (state_.checks_turn(handler.access)) turn.checker = this;
     turn.is_from_sender = origin == Origin::Sender;
     if (context().options.asks_expire) turn.timed = {context().index_of(handler), loop().now()};
     if (completion)
@@ -400,6 +403,18 @@ void Cell::finish_turn(Turn& turn) {
     const TurnCompletion completion = std::move(turn.completion);
     host_.turns().close(turn);
     if (completion) completion(outcome);
+}
+
+TurnCompletion Cell::keep_if_refused(const detail::ActorHandler& handler, const Incoming& tell) {
+    EntityLetter letter = tell.keep();
+    letter.handler = context().index_of(handler);
+    letter.queued_at = std::min(tell.queued_at, loop().now());
+    return [this, letter = std::move(letter), before = state_.verdicts()](const TurnOutcome&) mutable {
+        const std::optional<Error> why = state_.refusal_since(before);
+        if (!why) return;
+        restarts_ = 0; // the tell has a pause of its own, and those behind it must not each add another
+        pending().keep_refused_tell(std::move(letter), *why);
+    };
 }
 
 /// `message` has the asker, whom a ReplyTo may have taken from `call`.
@@ -628,6 +643,7 @@ void Cell::pass_state_to(Inheritance& next, std::string state) {
     next.has_state = true;
     next.is_durable = context().type.is_durable;
     next.is_stored = saving().has_committed_state();
+    state_.accept_encoding(state);
     state_.note_hand_over(*this, next);
     next.is_unsaved = saving().saves_at_stop() && saving().is_unsaved(state);
     next.state = std::move(state);

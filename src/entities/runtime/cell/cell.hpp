@@ -108,6 +108,7 @@ private:
                        TurnCompletion completion);
     void start_turn(Turn& turn, boost::asio::awaitable<void> job);
     void finish_turn(Turn& turn);
+    TurnCompletion keep_if_refused(const detail::ActorHandler& handler, const Incoming& tell);
     void keep_change(Call& call, const Incoming& message);
     void note_handled(Origin origin, bool has_thrown, bool has_refused);
 

@@ -127,6 +127,7 @@ void PendingWork::on_shard_closing(LifeCycle life) {
 // --- letters that will not be handled
 
 void PendingWork::drop_all(const Error& why) {
+    refused_.reset();
     for (const EntityLetter& letter : backlog.take_all()) host_.context().drop(key_.key(), letter, why);
 }
 
@@ -152,6 +153,7 @@ void PendingWork::drop_awaited_interleavers() {
 }
 
 void PendingWork::drop_after_failed_start(const Error& why, TellsWait wait) {
+    refused_.reset();
     const Instant now = host_.loop().now();
     const Instant since = std::exchange(failing_since_, std::nullopt).value_or(now);
     // A full loop takes no message for its other keys.
@@ -171,6 +173,38 @@ void PendingWork::drop_after_failed_start(const Error& why, TellsWait wait) {
     });
 }
 
+// --- a tell that an older build has refused
+
+/// A full loop takes no message for its other keys, and a shard that ends for good waits for its letters.
+bool PendingWork::may_tell_wait(Instant until) const {
+    return host_.loop().now() < until && !host_.memory().is_full() &&
+           key_.life().shard != LifeCycle::ShardState::Closes;
+}
+
+void PendingWork::keep_refused_tell(EntityLetter tell, const Error& why) {
+    const Instant until = tell.queued_at + failing_start_wait_max;
+    if (!may_tell_wait(until)) return host_.context().drop(key_.key(), tell, why);
+    refused_ = std::make_unique<RefusedTell>(RefusedTell{why, until});
+    backlog.put_back(std::move(tell));
+}
+
+bool PendingWork::hold_behind_refused_tell() {
+    if (refused_ && !may_tell_wait(refused_->waits_until)) refused_.reset();
+    if (!refused_) return false;
+    // Nothing else tells the key that its loop has become full.
+    key_.drive_at(std::min(refused_->waits_until, host_.loop().now() + start_back_off.longest));
+    if (!backlog.has_ask()) return true;
+
+    const Error why{refused_->why.code,
+                    {},
+                    "the ask has not run, because an earlier tell waits: " + refused_->why.advice};
+    backlog.remove_if([&](const EntityLetter& letter) {
+        if (letter.is_ask_of_application()) host_.context().drop(key_.key(), letter, why);
+        return letter.is_ask_of_application();
+    });
+    return true;
+}
+
 // --- moves
 
 void PendingWork::pack(EntityLetter& letter) const {
@@ -181,6 +215,7 @@ void PendingWork::pack(EntityLetter& letter) const {
 }
 
 KeyRecord PendingWork::take_record() {
+    refused_.reset();
     KeyRecord record{std::exchange(inheritance, std::nullopt), std::exchange(borrow, std::nullopt),
                      backlog.take_all()};
     for (EntityLetter& letter : record.letters) pack(letter);

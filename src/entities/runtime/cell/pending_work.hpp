@@ -43,6 +43,12 @@ public:
     /// An asker learns the cause and can retry, but the sender of a tell cannot.
     void drop_after_failed_start(const Error& why, TellsWait wait);
 
+    /// For a tell whose turn would have lost a newer build's fields. As after a failed start, it waits for a
+    /// while, in which its shard may move to that build. Then it runs once more, or is dropped.
+    void keep_refused_tell(EntityLetter tell, const Error& why);
+    /// Whether such a tell waits. No letter may pass it, so this fails the waiting asks.
+    bool hold_behind_refused_tell();
+
     KeyRecord take_record();
     /// Appends the record's letters.
     void restore(KeyRecord record);
@@ -65,12 +71,19 @@ public:
     bool is_prolonged = false;    ///< the exclusive turn began although the entity is to end
 
 private:
+    struct RefusedTell {
+        Error why;
+        Instant waits_until;
+    };
+
     bool admits_interleaver();
+    bool may_tell_wait(Instant until) const;
 
     CellHost& host_;
     EntityPort& key_;
     std::size_t admitted_ = 0; ///< interleaving letters that may run although the entity is to end
     std::optional<Instant> failing_since_; ///< the first of the failed starts that tells have waited through
+    std::unique_ptr<RefusedTell> refused_; ///< of the first letter
 };
 
 } // namespace muster::sharding

@@ -10,7 +10,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-enum class CartStep : std::uint8_t { Add, Remove, Reverse, Ship, Change, Requeue };
+enum class CartStep : std::uint8_t { Add, Remove, Reverse, Change, Ship };
 
 struct OldCartLine {
     std::uint64_t id = 0;
@@ -36,29 +36,12 @@ struct NewCartEdit {
 
 struct OldCart : DurableActor<OldCart, OldCartEdit> {
     std::uint64_t on(const OldCartEdit& edit) {
-        const auto line = std::ranges::find(state.open, edit.id, &OldCartLine::id);
-        if (edit.step == CartStep::Add)
-            state.open.push_back({edit.id});
-        else if (edit.step == CartStep::Reverse)
-            std::ranges::reverse(state.open);
-        else if (edit.step == CartStep::Requeue)
-            requeue(edit.id);
-        else if (line != state.open.end())
-            change(line, edit.step);
+        if (edit.step == CartStep::Add) state.open.push_back({edit.id});
+        if (edit.step == CartStep::Remove) state.open.pop_back();
+        if (edit.step == CartStep::Reverse) std::ranges::reverse(state.open);
+        if (edit.step == CartStep::Change) state.open.front().id += edit.id;
+        if (edit.step == CartStep::Ship) state.shipped[edit.id] = {edit.id};
         return 0;
-    }
-    /// As a bounded queue does.
-    void requeue(std::uint64_t id) {
-        state.open.erase(state.open.begin());
-        state.open.push_back({id});
-    }
-    void change(std::vector<OldCartLine>::iterator line, CartStep step) {
-        if (step == CartStep::Change) {
-            line->id += 1'000'000;
-            return;
-        }
-        if (step == CartStep::Ship) state.shipped[line->id] = *line;
-        state.open.erase(line);
     }
 
     struct State {
@@ -126,26 +109,16 @@ private:
     Ground& ground_;
 };
 
-/// By the id of their line, for the lines that are not shipped.
-using OpenDiscounts = std::map<std::uint64_t, std::uint64_t>;
-
-/// Returns what the removed lines have added to NewCart's sum.
-std::uint64_t edit_with_older_build(Ground& ground, CartRollout& rollout, OpenDiscounts open) {
-    std::uint64_t removed = 0;
+void edit_with_older_build(Ground& ground, CartRollout& rollout) {
     for (std::uint64_t round = 0; round < 12; ++round) {
         const auto step = static_cast<CartStep>(ground.random.below(5));
-        const std::uint64_t id = step == CartStep::Add ? 100 + round : 1 + ground.random.below(8);
-        const auto edited = rollout.ask<OldCart>(OldCartEdit{step, id});
-        if (step == CartStep::Change && open.contains(id)) {
+        const auto edited = rollout.ask<OldCart>(OldCartEdit{step, 100 + round});
+        if (step == CartStep::Ship)
+            ground.require_success(edited, "an older build's edit of a field without discounts");
+        else
             ground.require(!edited && edited.error() == Errc::mismatch,
-                           "an older build has changed a line that has a discount");
-            continue;
-        }
-        ground.require_success(edited, "an edit by an older build");
-        if (step == CartStep::Remove && open.contains(id)) removed += id * open.at(id);
-        if (step == CartStep::Remove || step == CartStep::Ship) open.erase(id);
+                           "an older build has changed the lines that have discounts");
     }
-    return removed;
 }
 
 /// One node runs a build whose message does not fit that of the others.
@@ -177,13 +150,12 @@ void send_forbidden_edit(Ground& ground) {
 void drill_rollout(Ground& ground) {
     CartRollout rollout{ground};
     rollout.deploy<NewCart>();
-    OpenDiscounts discounts;
     std::uint64_t sum = 0;
     for (std::uint64_t id = 1; id <= 8; ++id) {
-        discounts[id] = 1 + ground.random.below(50);
-        sum += id * discounts[id];
+        const std::uint64_t discount = 1 + ground.random.below(50);
+        sum += id * discount;
         ground.require_success(
-            rollout.ask<NewCart>(NewCartEdit{CartStep::Add, id, discounts[id]}, std::to_string(id)),
+            rollout.ask<NewCart>(NewCartEdit{CartStep::Add, id, discount}, std::to_string(id)),
             "an edit by a newer build");
     }
 
@@ -193,15 +165,12 @@ void drill_rollout(Ground& ground) {
     const auto reused = rollout.ask<OldCart>(OldCartEdit{CartStep::Add, 9}, "8");
     ground.require(!reused && reused.error() == Errc::invalid_argument,
                    "a reused idempotency key is not refused");
-    ground.require_success(rollout.ask<OldCart>(OldCartEdit{CartStep::Add, 50}, "50"),
+    ground.require_success(rollout.ask<OldCart>(OldCartEdit{CartStep::Ship, 50}, "50"),
                            "an edit by an older build");
-    ground.require_success(rollout.ask<OldCart>(OldCartEdit{CartStep::Requeue, 51}),
-                           "an older build's turn that removes a line and adds another");
-    sum -= discounts.extract(1).mapped();
-    sum -= edit_with_older_build(ground, rollout, discounts);
+    edit_with_older_build(ground, rollout);
 
     rollout.deploy<NewCart>();
-    const auto retried_anew = rollout.ask<NewCart>(NewCartEdit{CartStep::Add, 50, 7}, "50");
+    const auto retried_anew = rollout.ask<NewCart>(NewCartEdit{CartStep::Ship, 50, 7}, "50");
     ground.require(retried_anew && *retried_anew == 0,
                    "a retry by a newer build does not get the kept reply");
     const auto found = rollout.ask<NewCart>(NewCartEdit{CartStep::Add, 200, 0});

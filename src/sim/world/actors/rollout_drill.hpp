@@ -5,7 +5,7 @@
 
 namespace muster::sim::drills {
 
-/// The older build adds, removes, moves and reorders elements to which the newer one has appended a field.
+/// The older build may change no list to whose elements the newer one has appended a field, but any other.
 /// Requests are repeated across the builds, and their idempotency keys are reused.
 void drill_rollout(Ground& ground);
 
