@@ -47,6 +47,11 @@ struct Ping {};
 struct Hail {
     std::uint64_t number = 0;
 };
+/// GroupSettings::nested_fields. It ends its message, and 0.15.0 does not send it.
+struct NestedFields {
+    std::uint64_t count = 0;
+    bool operator==(const NestedFields&) const = default;
+};
 /// What others need to know to choose targets. It is sent to all whenever it changes.
 struct Standing {
     std::uint64_t hail = 0; ///< the one that this answers, or 0
@@ -61,6 +66,7 @@ struct Standing {
     std::string misfit{};         ///< why the stored states do not fit this host, if they do not
     /// The largest state that the host accepts. Only 0.15.0 reads it, and assumes 1 GiB without it.
     std::uint64_t offer_bytes_max = limits::offer_bytes_max;
+    NestedFields nested_fields{};
     bool operator==(const Standing&) const = default;
 };
 

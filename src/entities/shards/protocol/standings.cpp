@@ -97,7 +97,8 @@ void Standings::publish() {
             .pinned = {holdings_.pinned().begin(), holdings_.pinned().end()},
             .epoch = own_.epoch,
             .is_sending = is_sending,
-            .misfit = misfit_};
+            .misfit = misfit_,
+            .nested_fields = {settings_.nested_fields}};
     if (shuns_all) {
         own_.shunned.resize(settings_.count);
         std::iota(own_.shunned.begin(), own_.shunned.end(), Shard{0});
@@ -168,8 +169,8 @@ std::vector<Placement::Host> Standings::hosts() const {
     for (const auto& [id, peer] : peers_) {
         const Roster::Entry* const entry = roster_.participant(id);
         if (entry && entry->is_host() && peer.standing && peer.standing->is_ready)
-            all.push_back(
-                {entry->member, peer.standing->weight, health_of(id, peer), peer.standing->shunned});
+            all.push_back({entry->member, peer.standing->weight, health_of(id, peer), peer.standing->shunned,
+                           peer.standing->nested_fields.count});
     }
     return all;
 }
