@@ -304,6 +304,14 @@ bool ActorHost::has_unsaved(EntityTable& table) {
     });
 }
 
+bool ActorHost::has_dormant_tells(EntityTable& table) {
+    return std::ranges::any_of(table.slots(), [&table](const EntityTable::Slot& slot) {
+        if (!slot.is_used() || slot.entity || !table.state_of(slot).starts_with('\1')) return false;
+        const auto record = dormant_record(table.state_of(slot));
+        return record && std::ranges::any_of(record->letters, &EntityLetter::is_tell);
+    });
+}
+
 void ActorHost::close(Shard shard, UniqueFunction<void()> done) {
     shards_[shard].is_ending = true;
     walk(shard, [this, shard, done = std::move(done)](net::TimeBudget& budget) mutable {
@@ -322,6 +330,8 @@ void ActorHost::close_cells(Shard shard, UniqueFunction<void()> done) {
     if (!hosted.is_active && hosted.table && has_unsaved(*hosted.table))
         context().note_unsaved({Errc::closed, {}, "the last host stopped during its move"});
     if (!hosted.is_active || !has_lease) {
+        if (hosted.table && has_dormant_tells(*hosted.table))
+            context().note_lost_tell({Errc::closed, {}, "the last host stopped during their move"});
         discard(shard, {Errc::closed, {}, "its host has stopped"});
         return done();
     }

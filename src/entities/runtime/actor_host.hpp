@@ -46,6 +46,8 @@ public:
 
     /// Whether a key that has not started holds a state that save_interval could not write.
     static bool has_unsaved(EntityTable& table);
+    /// Whether tells wait for such a key.
+    static bool has_dormant_tells(EntityTable& table);
 
     Lender& lender() noexcept { return lender_; }
     bool has_keys(Shard shard) const {

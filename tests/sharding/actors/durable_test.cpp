@@ -249,11 +249,9 @@ TEST_F(DurableNodes, AFailedCommitFailsAllTurnsThatHaveSeenIt) {
     ASSERT_TRUE(write("a", "1"));
     next_fault = [this] { return commits == 2 ? Store::Fault::DiskFull : Store::Fault::None; };
     const std::array outcomes{begin("a", with<Add>("!")), begin("a", Later{}), begin("a", with<Add>("3"))};
-    ASSERT_TRUE(journals.at(0).tell("a", with<Add>("4")));
     for (const auto& outcome : outcomes) EXPECT_THAT(await(outcome), FailsWith(Errc::io, testing::_));
     run_for(10s);
     EXPECT_EQ(read("a") + read("witness"), "1");
-    EXPECT_EQ(total("sharding.tells.uncommitted"), 1);
 }
 
 TEST_F(DurableNodes, AFailingSendBacksOffAndHoldsBackOnlyItsSendersLaterOnes) {
@@ -541,7 +539,10 @@ TEST_F(DurableNodes, AConstHandlerDoesNotEncodeTheStateForAnAskOrAReminder) {
 
 TEST_F(DurableNodes, ARepeatedAskGetsItsReplyWithoutATurnForAnHour) {
     add_journals(1);
-    next_fault = [this] { return commits == 1 ? Store::Fault::TimedOut : Store::Fault::None; };
+    next_fault = [this] { // the commit lands, and its repetition fails
+        if (commits > 2) return Store::Fault::None;
+        return commits == 1 ? Store::Fault::TimedOut : Store::Fault::DiskFull;
+    };
     EXPECT_FALSE(write("a", "1", "first"));
     EXPECT_EQ(write("a", "2", "second").value(), "12");
     run_for(59min);

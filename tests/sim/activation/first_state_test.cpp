@@ -94,11 +94,12 @@ void fail_first_write(EntityKit& kit, Store::Fault fault) {
 }
 
 TEST(StartReasons, ADurableKeyIsInitialisedOnceWhateverBecameOfItsFirstCommit) {
-    for (const auto fault : {Store::Fault::Unreachable, Store::Fault::TimedOut}) {
+    for (const auto fault : {Store::Fault::Unreachable, Store::Fault::TimedOut, Store::Fault::DiskFull}) {
         EntityKit kit{{.nodes = 1}};
         kit.start<Welcomed>({.name = "welcomed", .count = 1});
         fail_first_write(kit, fault);
-        EXPECT_FALSE(kit.ask<Welcomed>("a", Add{5}, {.idempotency_key = "1"}));
+        const auto first = kit.ask<Welcomed>("a", Add{5}, {.idempotency_key = "1"});
+        EXPECT_EQ(first.has_value(), fault != Store::Fault::DiskFull) << "the other two are repeated";
         EXPECT_EQ(kit.ask<Welcomed>("a", Add{5}, {.idempotency_key = "1"}).value(), 105);
     }
 }

@@ -159,16 +159,13 @@ private:
 
     /// Does one thing in the model, and on the node with at most one fault.
     void step(const std::function<void(Model&)>& in_model, const std::function<void()>& on_node) {
-        const int erasures = model_.erasures();
         in_model(model_);
         const std::uint64_t kind = random_.below(4);
         const int countdown = static_cast<int>(random_.between(1, 4));
         stage_.turns_until_throw = kind == 1 ? countdown : 0;
         stage_.commits_until_fault = kind >= 2 ? countdown : 0;
-        // After a failed commit the entity starts again. If that commit has erased it, on_start would then
-        // run without a message, which the model does not describe.
-        const bool takes_effect = kind == 3 && model_.erasures() == erasures;
-        stage_.fault = takes_effect ? Store::Fault::TimedOut : Store::Fault::Unreachable;
+        // A commit that times out is repeated. After one that is refused, the entity starts again.
+        stage_.fault = kind == 3 ? Store::Fault::TimedOut : Store::Fault::DiskFull;
 
         const int faults = stage_.faults;
         on_node();

@@ -6,6 +6,7 @@
 #include "entities/runtime/turns/entity_timers.hpp"
 #include "moved_messages.hpp"
 #include "net/application_calls.hpp"
+#include "unsettled_tells.hpp"
 
 namespace muster::sharding {
 namespace {
@@ -470,6 +471,7 @@ boost::asio::awaitable<void> Cell::activate() {
     const std::optional<StartingState> start = co_await std::move(loading);
     if (!start || exclusive_->is_overdue) co_return;
 
+    settle_tells(*this, *pending_, *start);
     construct_entity();
     saving().adopt(*this, *start, inheritance);
     for (const TimerRecord& timer : inheritance.timers) timers().set(timer);
@@ -575,6 +577,9 @@ void Cell::discard_entity() {
         return pending_->drop_all(fenced_entity_error());
     }
     Inheritance next{.is_lost = true, .starts_at_once = true};
+    // No later write takes the version of a failed commit, which would make that commit look landed.
+    if (context().type.is_durable && life_.shard == LifeCycle::ShardState::Leaves)
+        next.version = saving().version();
     if (life_.ending == LifeCycle::Ending::Reload && timers_) next.timers = timers_->records();
     if (life_.ending == LifeCycle::Ending::Reload && state_.is_refused() && claim() != Claim::Lost) {
         next.is_lost = false;

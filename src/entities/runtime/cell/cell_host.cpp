@@ -2,6 +2,7 @@
 #include "cell_host.hpp"
 
 #include "cell.hpp"
+#include "unsettled_tells.hpp"
 
 namespace muster::sharding {
 
@@ -10,12 +11,17 @@ CellHost::CellHost(ActorContext& context, std::shared_ptr<ActorLoop> loop, std::
       saving_services_{starts_,
                        verifications_,
                        send_wakes_,
+                       memory_,
                        [this](const TurnOwner& owner) { turns_.on_verified(owner); },
                        [](EntityPort& entity, const Error& why) {
                            static_cast<Cell&>(entity).pending().drop_idempotent_asks(why);
                        },
                        [](EntityPort& entity, const std::function<bool(std::string_view)>& visit) {
                            static_cast<Cell&>(entity).pending().visit_idempotency_keys(visit);
+                       },
+                       [](EntityPort& entity, UnsettledTells unsettled, std::vector<EntityLetter> later) {
+                           requeue_tells(entity, static_cast<Cell&>(entity).pending(), std::move(unsettled),
+                                         std::move(later));
                        }} {}
 
 void CellHost::on_memory_changed(bool is_full) {

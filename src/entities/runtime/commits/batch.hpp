@@ -5,6 +5,7 @@
 #include "entities/runtime/durable_messages/send_wakes.hpp"
 #include "entities/runtime/store_access/row.hpp"
 #include "entities/runtime/turns/transaction.hpp"
+#include "handled_tells.hpp"
 
 namespace muster::sharding {
 
@@ -27,8 +28,8 @@ struct Batch {
     std::vector<std::string> archived_replies{};
     std::vector<SendWakes::Send> sends{};
     std::vector<Transaction::Output> outputs{};
+    HandledTells tells{};
     std::size_t bytes = 0;
-    std::size_t tells = 0; ///< that it has handled
     bool has_state = false;
     bool erases = false;
     bool erases_all = false;

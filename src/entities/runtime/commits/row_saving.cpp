@@ -85,6 +85,8 @@ boost::asio::awaitable<std::optional<StartingState>> RowSaving::load(Activation 
     }
     start.stored = std::move(stored.state);
     start.stored_shape = loaded.shape;
+    start.fence = row_.fence();
+    start.stored_version = stored.version;
 
     const bool is_inherited = start.source == StartingState::Source::Inheritance;
     std::optional<std::uint64_t> tag;

@@ -7,6 +7,7 @@
 
 namespace muster::sharding {
 
+class LoopMemory;
 class SendWakes;
 class StartQueue;
 class VerifyQueue;
@@ -27,6 +28,9 @@ struct StartingState {
     Source source = Source::Constructor;
     std::optional<std::string> stored{};
     std::uint64_t stored_shape = 0; ///< its tag
+    // What the claim has left and found in the row. Zero without a store.
+    KeyFence fence{};
+    std::uint64_t stored_version = 0;
 };
 
 class Saving {
@@ -122,12 +126,15 @@ struct SavingServices {
     StartQueue& starts;
     VerifyQueue& verifications;
     SendWakes& send_wakes;
+    LoopMemory& memory;
     /// The claim of this key has been verified, or could not be.
     std::function<void(const TurnOwner&)> on_verified;
     /// Fails the waiting asks of this key that have an idempotency key.
     std::function<void(EntityPort&, const Error&)> refuse_idempotent_asks;
     /// Visits their keys, oldest first, until the visitor returns false.
     std::function<void(EntityPort&, const std::function<bool(std::string_view)>&)> visit_idempotency_keys;
+    /// Gives the key the tells of its failed commit, and then the later ones that were in no commit.
+    std::function<void(EntityPort&, UnsettledTells, std::vector<EntityLetter>)> return_tells;
 };
 
 /// Null for a type without a store. Such an entity uses no_saving(), which has no state, and so costs it no

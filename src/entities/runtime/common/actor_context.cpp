@@ -109,6 +109,9 @@ Responder ActorContext::responder(const ReturnAddress& asker) const {
 void ActorContext::drop(std::string_view key, const EntityLetter& letter, const Error& why) const {
     if (letter.source != EntityLetter::Source::Sender) return;
     if (letter.asker.empty() && letter.manifest == wake_manifest) return;
+    if (const std::size_t count = count_unsettled_tells(letter))
+        return report_uncommitted_tells(key, count, why);
+    if (letter.is_tell()) note_lost_tell(why);
     if (letter.asker.empty()) return report(Trouble::Dropped, key, letter.manifest, why);
     responder(letter.asker).fail(for_asker(why));
 }
@@ -123,6 +126,23 @@ void ActorContext::refuse(Responder asker, const char* why) const {
 void ActorContext::note_unsaved(const Error& cause) const {
     node.fail_leave(
         {cause.code, "entities " + options.name, "a changed state was not saved: " + cause.message()});
+}
+
+void ActorContext::report_uncommitted_tells(std::string_view key, std::size_t count,
+                                            const Error& cause) const {
+    node.count("sharding.tells.uncommitted", count);
+    node.log(LogLevel::Error, "sharding.tells.uncommitted",
+             {{"name", options.name},
+              {"key", std::string{key}},
+              {"tells", std::to_string(count)},
+              {"error", failure_text(cause)}});
+    note_lost_tell(cause);
+}
+
+void ActorContext::note_lost_tell(const Error& cause) const {
+    if (!storage || (!is_halted && !node.snapshot().shutdown_reason)) return;
+    node.fail_leave(
+        {cause.code, "entities " + options.name, "accepted tells may be lost: " + cause.message()});
 }
 
 void ActorContext::note_oversized_state(std::string_view key, std::size_t bytes, Instant now) const {

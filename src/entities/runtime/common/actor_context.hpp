@@ -82,6 +82,10 @@ struct ActorContext {
     void refuse(Responder asker, const char* why) const;
     /// Fails the node's leave.
     void note_unsaved(const Error& cause) const;
+    /// Counts and logs tells that have run, and whose commit is absent or may be. Then as note_lost_tell().
+    void report_uncommitted_tells(std::string_view key, std::size_t count, const Error& cause) const;
+    /// Fails the leave of a node that is stopping, if the type has a store.
+    void note_lost_tell(const Error& cause) const;
     /// Counts each write of such a state, and logs some.
     void note_oversized_state(std::string_view key, std::size_t bytes, Instant now) const;
     /// Logs, at a limited rate, the ticks of a periodic reminder that had no turn of their own.

@@ -27,6 +27,7 @@ result<Record> decode_record(std::string_view bytes) {
 // NOLINTEND(bugprone-macro-parentheses)
 MUSTER_ACTOR_RECORD(MovedFrom);
 MUSTER_ACTOR_RECORD(KeyRecord);
+MUSTER_ACTOR_RECORD(UnsettledTells);
 MUSTER_ACTOR_RECORD(Relay);
 MUSTER_ACTOR_RECORD(RelayReply);
 MUSTER_ACTOR_RECORD(ReturnPart);
@@ -45,5 +46,11 @@ MUSTER_ACTOR_RECORD(ShapeRecord);
 MUSTER_ACTOR_RECORD(StoredKeyQuery);
 MUSTER_ACTOR_RECORD(StoredKeyPage);
 #undef MUSTER_ACTOR_RECORD
+
+std::size_t count_unsettled_tells(const EntityLetter& letter) {
+    if (letter.manifest != unsettled_tells_manifest) return 0;
+    const auto unsettled = decode_record<UnsettledTells>(letter.payload);
+    return unsettled ? unsettled->tells.size() : 1;
+}
 
 } // namespace muster::sharding

@@ -36,6 +36,8 @@ void serialize_fields(Archive& archive, Fields&... fields) {
 inline constexpr std::string_view room_manifest = "muster.room";
 inline constexpr std::string_view wake_manifest = "muster.wake";
 inline constexpr std::string_view return_manifest = "muster.return";
+// Only the manifest of a letter that moves with its key.
+inline constexpr std::string_view unsettled_tells_manifest = "muster.unsettled_tells";
 // Routed to a shard, with a made-up key.
 inline constexpr std::string_view prune_manifest = "muster.prune";
 // Sent to a node's control path.
@@ -61,6 +63,10 @@ struct MovedFrom {
 /// A message that waits for its key.
 struct EntityLetter {
     bool is_ask_of_application() const noexcept { return !asker.empty() && !manifest.starts_with("muster."); }
+    /// A sender's tell, or UnsettledTells.
+    bool is_tell() const noexcept {
+        return source == Source::Sender && asker.empty() && manifest != wake_manifest;
+    }
 
     std::string manifest{}; ///< or the name of a timer
     std::string payload{};
@@ -86,6 +92,21 @@ struct EntityLetter {
         if (format >= 1) serialize_fields(archive, moved_from);
     }
 };
+
+/// The tells that have run in a commit whose outcome is unknown. They move as the payload of their key's
+/// first letter. So a host of 0.15.0 keeps them in their place, and rejects the letter when its turn comes.
+struct UnsettledTells {
+    // The commit's fence.
+    std::uint64_t generation = 0;
+    FencingToken token{};
+    std::uint64_t activation = 0;
+    std::uint64_t base_version = 0; ///< of the row without the commit
+    std::uint64_t version = 0;      ///< of the row with it
+    std::vector<EntityLetter> tells{};
+    MUSTER_RECORD_FIELDS(generation, token.epoch, token.counter, activation, base_version, version, tells)
+};
+/// 0 for any other letter.
+std::size_t count_unsettled_tells(const EntityLetter& letter);
 
 struct TimerRecord {
     std::string name;
@@ -202,7 +223,13 @@ struct ReturnPart {
 };
 struct ReturnReply {
     std::uint64_t received = 0; ///< the total once the owner needs no more
-    MUSTER_RECORD_FIELDS(received)
+    bool settles_tells = false; ///< the owner knows UnsettledTells; 0.15.0 omits it
+
+    template <class Archive>
+    void serialize(Archive& archive, unsigned format) {
+        serialize_fields(archive, received);
+        if (format >= 1) serialize_fields(archive, settles_tells);
+    }
 };
 
 struct RunningLoan {
@@ -396,6 +423,7 @@ result<Record> decode_record(std::string_view bytes);
 BOOST_CLASS_VERSION(muster::sharding::EntityLetter, 1)
 BOOST_CLASS_VERSION(muster::sharding::TimerRecord, 1)
 BOOST_CLASS_VERSION(muster::sharding::Inheritance, 4)
+BOOST_CLASS_VERSION(muster::sharding::ReturnReply, 1)
 BOOST_CLASS_VERSION(muster::sharding::ReminderRecord, 4)
 BOOST_CLASS_VERSION(muster::sharding::BeatRecord, 2)
 BOOST_CLASS_VERSION(muster::sharding::ShapeRecord, 1)

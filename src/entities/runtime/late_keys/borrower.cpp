@@ -125,7 +125,7 @@ void Borrower::on_return(Cell* cell, const Delivery& message) {
     auto part = decode_record<ReturnPart>(message.text());
     if (!part) return message.fail(part.error());
     const auto reply = [&message](std::uint64_t received) {
-        const std::string payload = encode_record(ReturnReply{received});
+        const std::string payload = encode_record(ReturnReply{.received = received, .settles_tells = true});
         message.reply(reply_manifest, payload_of(payload));
     };
     // It is a repetition, or the shard was created anew and has run the key since.

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "lender.hpp"
 
+#include <algorithm>
+
 namespace muster::sharding {
 namespace {
 
@@ -52,6 +54,8 @@ void Lender::give_back(Cell& cell) {
     record.taken = loan.taken;
     loan.parcel = encode_record(record);
     loan.is_unsaved = record.is_unsaved();
+    loan.has_tells = std::ranges::any_of(record.letters, &EntityLetter::is_tell);
+    if (loan.has_tells) loan.unsettled_tells = count_unsettled_tells(record.letters.front());
     loan.cell.reset();
     host_.context().loans.note_returning(loan.name.loan.number);
     host_.context().node.count("sharding.keys.returned");
@@ -90,6 +94,12 @@ void Lender::on_return_reply(Shard shard, std::uint64_t number, const result<Ans
     --returns.under_way;
     const auto reply = answer ? decode_record<ReturnReply>(answer->payload.text()) : answer.error();
     if (reply && reply->received >= found->second.parcel.size()) {
+        if (const Loan& loan = found->second; loan.unsettled_tells > 0 && !reply->settles_tells)
+            host_.context().report_uncommitted_tells(
+                loan.name.key, loan.unsettled_tells,
+                {Errc::timed_out,
+                 {},
+                 "their shard has moved to a host of 0.15.0, which cannot find the outcome of their commit"});
         loans_.erase(found);
         host_.context().loans.note_returned();
     } else {
@@ -109,6 +119,7 @@ void Lender::drop_all(const Error& why) {
         context.report(Trouble::KeyLost, loan.name.key, "move", why);
         if (loan.cell ? context.options.save_interval.has_value() : loan.is_unsaved)
             context.note_unsaved(why);
+        if (loan.has_tells) context.note_lost_tell(why);
         if (loan.cell) {
             static_cast<Cell&>(*loan.cell).pending().drop_all(why);
             context.loans.note_returning(number);

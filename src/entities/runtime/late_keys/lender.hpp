@@ -29,6 +29,9 @@ private:
         std::size_t received = 0; ///< by the owner
         unsigned timeouts = 0;
         bool is_unsaved = false; ///< as the Inheritance in `parcel`
+        // Of the letters in `parcel`.
+        bool has_tells = false;
+        std::size_t unsettled_tells = 0;
     };
     /// The Returns to one shard, so that a shard without an owner holds up no other.
     struct PendingReturns {

@@ -4,18 +4,24 @@
 /// the Row and carry the claim's fence, so the store can refuse a former owner.
 #include "entity_port.hpp"
 #include "storage.hpp"
+#include <functional>
 
 namespace muster::sharding {
 
 /// The coroutines run in turns of the key, and throw ErrorException. A fenced call ends the entity.
 class Row {
 public:
+    /// After a failed attempt of a commit: the pause before the next one, or the error that ends the commit.
+    using Retry = std::function<result<Duration>(const Error&)>;
+
     explicit Row(EntityPort& entity) noexcept : entity_(entity) {}
 
     /// Claims the row. `known_version` is that of a handed-over state.
     boost::asio::awaitable<StoredEntityRow> load(std::uint64_t known_version);
     /// Of the last write that was attempted.
     std::uint64_t version() const noexcept { return version_; }
+    /// The row has at least this one.
+    std::uint64_t acknowledged_version() const noexcept { return acknowledged_version_; }
     const KeyFence& fence() const noexcept { return fence_; }
     /// Removes the row of a passivated entity that was never written.
     void release_if_unused() const;
@@ -39,7 +45,8 @@ public:
     /// The same, but it waits while too many calls wait for the store, as when all entities stop at once.
     boost::asio::awaitable<void> write_when_room(std::string state);
     /// Waits in the same way. It adds the base version and the shape. A row that is behind is a failure.
-    boost::asio::awaitable<CommitVerdict> commit(CheckedTurnChanges changes);
+    /// All attempts have one version, so at most one takes effect.
+    boost::asio::awaitable<CommitVerdict> commit(CheckedTurnChanges changes, Retry retry = {});
     boost::asio::awaitable<void> write_reminder(ReminderChange change);
 
     /// The time for kept replies.
@@ -68,6 +75,8 @@ private:
     /// Of a row that has this claim, and at least this version.
     Standing standing_at(std::uint64_t version) const noexcept;
     boost::asio::awaitable<result<bool>> is_below_floor();
+    boost::asio::awaitable<CommitVerdict> attempt_commit(std::uint64_t version,
+                                                         const CheckedTurnChanges& changes);
     /// Always throws.
     boost::asio::awaitable<void> fail_behind();
     /// Before the first write of a state on this host. Throws also if the stored states do not fit.

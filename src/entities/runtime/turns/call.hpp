@@ -94,6 +94,8 @@ public:
 
     bool has_asker() const noexcept { return message_.ask != nullptr || message_.asker != nullptr; }
     std::string_view manifest() const noexcept { return message_.manifest; }
+    /// Its payload is valid only until the call suspends.
+    const Incoming& message() const noexcept { return message_; }
 
     Transaction* transaction = nullptr; ///< null unless it is one; its outcome waits there
     TurnOwner* checker = nullptr;       ///< null unless a reply needs its check_change()

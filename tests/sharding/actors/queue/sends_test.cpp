@@ -280,7 +280,9 @@ TEST_F(RefusedSend, ThatHasRunAlreadyDoesNotRunAgain) {
 TEST_F(RefusedSend, ThatIsAheadOfAnEarlierOneRunsAfterIt) {
     ASSERT_EQ(read("b"), "");
     faulty_key = "a";
-    next_fault = Store::Fault::TimedOut; // so no Wake follows the commit
+    // The commit lands and its repetition fails, so no Wake follows it.
+    next_fault = Store::Fault::TimedOut;
+    kit.world().after(50ms, [this] { next_fault = Store::Fault::DiskFull; });
     ASSERT_FALSE(append("a", "send 1"));
     ASSERT_TRUE(append("a", "send 2"));
     EXPECT_EQ(after_refusal(), "12");

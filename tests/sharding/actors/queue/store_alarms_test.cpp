@@ -81,11 +81,11 @@ TEST_F(Journals, ACommitWithAnUnknownOutcomeIsNoAlarm) {
     faulty_key = "a";
     for (const Store::Fault fault : {Store::Fault::TimedOut, Store::Fault::Unreachable}) {
         next_fault = fault;
-        EXPECT_FALSE(append("a", fault == Store::Fault::TimedOut ? "applied" : "not applied"));
+        EXPECT_TRUE(append("a", fault == Store::Fault::TimedOut ? "applied" : "repeated"));
         EXPECT_TRUE(append("a", "."));
     }
     kit.advance(15s);
-    EXPECT_EQ(read("a"), "applied..");
+    EXPECT_EQ(read("a"), "applied.repeated.");
     EXPECT_THAT(logged("sharding.store.rewound"), IsEmpty());
 }
 
