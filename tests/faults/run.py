@@ -31,12 +31,12 @@ from cluster import Cluster  # noqa: E402
 from machine import NotRun, standard_environment, uring_unavailable  # noqa: E402
 from scenarios import bank, bootstrap, credentials, departures, links, outages, overload, partitions  # noqa: E402, F401
 from scenarios import actors, entities, failover, game, gateways, resets, stored_actors, upgrade  # noqa: E402, F401
-from scenarios import coroutines, mixed  # noqa: E402, F401
+from scenarios import coroutines, mixed, store_outages  # noqa: E402, F401
 
 SIDE_BY_SIDE_MAX = 12
 WORKERS = 4  # of the variant "workers"
 # By module. All other scenarios form the part "cluster".
-PARTS = {**{module.__name__: "actors" for module in (actors, bank, stored_actors)},
+PARTS = {**{module.__name__: "actors" for module in (actors, bank, store_outages, stored_actors)},
          **{module.__name__: "upgrade" for module in (mixed, upgrade)}}
 
 

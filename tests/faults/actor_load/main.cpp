@@ -5,6 +5,7 @@
 #include "bank.hpp"
 #include "lists.hpp"
 #include "rooms.hpp"
+#include "tallies.hpp"
 #include "watched_store.hpp"
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/use_future.hpp>
@@ -107,6 +108,10 @@ public:
             workload_ = start<bank::Statement>(node, options,
                                                muster::DurableActorOptions{.name = "load", .store = database},
                                                bank::pay, journal);
+        else if (options.type == "tallies")
+            workload_ = start<tallies::Entries>(
+                node, options, muster::DurableActorOptions{.name = "load", .store = database}, tallies::tell,
+                journal);
         else if (options.type == "rooms-1")
             workload_ = start<void>(node, options, type, play<1>, journal);
         else
@@ -196,10 +201,10 @@ int main(int argc, char** argv) {
     namespace config = muster::config;
     actor_load::Options options;
     config::Program program;
-    program.settings.add(
-        "type",
-        config::choice(options.type, {"accounts", "bank", "lists", "reminded-lists", "rooms-1", "rooms-2"}),
-        "The entities.");
+    program.settings.add("type",
+                         config::choice(options.type, {"accounts", "bank", "lists", "reminded-lists",
+                                                       "rooms-1", "rooms-2", "tallies"}),
+                         "The entities.");
     program.settings.add("journal", config::text(options.journal, "FILE"), "Receives the records.");
     program.settings.add("process", config::integer(options.process),
                          "This process's number in the records.");

@@ -13,6 +13,7 @@ from load_node import require, wait_until
 from scenarios.bank import Bank
 from scenarios.entities import Entities
 from scenarios.resets import reset_with_a_backlog
+from scenarios.store_outages import Tallies
 from scenarios.stored_actors import GROUPS, KEYS, StoredLists
 
 
@@ -162,6 +163,22 @@ def the_release_upgrades_and_rolls_back_on_one_sqlite_file(c):
 @scenario("workers")
 def the_release_upgrades_and_rolls_back_on_one_postgres(c):
     upgrade_with_a_store(c, Postgres)
+
+
+@scenario(tls=False)
+def the_release_runs_no_tell_twice_that_it_inherits_with_an_unsettled_commit(c):
+    """It drops the tells of that commit, so their former host fails its leave. The later ones run."""
+    tallies = Tallies(c, program=released.load_program(c.options, folder="actor_load"))
+    tallies.program = c.options.actor_load
+    tallies.hosts()[0].leave()
+    victim = tallies.start(0)
+    tallies.wait_for_commits()
+    assert tallies.stop_without_database(victim, "replies") != 0, "the leave has not reported the tells"
+    stored = tallies.stored()
+    log = (c.log_dir / f"{victim.name}.log").read_text()
+    assert "host of 0.15.0" in log, "the leaver has not logged the tells"
+    c.facts.update(lost=len(set(tallies.tells("told")) - stored), rerun=len(tallies.rerun() & stored))
+    assert c.facts["rerun"] > 0, "the tells behind that commit have not moved"
 
 
 def roll_back_after_pruning(c, database):
