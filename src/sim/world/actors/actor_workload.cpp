@@ -5,6 +5,7 @@
 #include "../shards/cluster_trace.hpp"
 #include "actor_process.hpp"
 #include "base/ensure.hpp"
+#include "durable_drills.hpp"
 #include "overload_drill.hpp"
 #include "share_drills.hpp"
 #include "slow_store.hpp"
@@ -80,6 +81,7 @@ public:
         stage_.history.excuse_losses();
         drills::run_overload_drill(*ground_);
         drills::run_share_drill(*ground_, stage_.scenario.seed);
+        drills::run_durable_drills(*ground_);
         drills::run_state_drills(*ground_);
     }
 

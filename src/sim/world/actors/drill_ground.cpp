@@ -21,11 +21,13 @@ Ground::Ground(World& in, const Scenario& scenario)
 ActorOptions Ground::options_for(const Host& host, const char* name) {
     using enum MemoryEntityStore::Fault;
     const auto client = database_.another_client();
-    client->set_hooks({.fault = [&host](const auto&) { return host.reaches_store ? None : Unreachable; },
-                       .schedule =
-                           [this](const auto&, auto, UniqueFunction<void()> step) {
-                               world.after(between({}, store_delay_max), std::move(step));
-                           }});
+    const auto fault = [&host](const auto&) {
+        if (host.reaches_store) return None;
+        return host.loses_only_replies ? TimedOut : Unreachable;
+    };
+    client->set_hooks({.fault = fault, .schedule = [this](const auto&, auto, UniqueFunction<void()> step) {
+                           world.after(between({}, store_delay_max), std::move(step));
+                       }});
     ActorOptions options{.name = name, .count = scenario_.shards};
     if (scenario_.sticky_shards) options.placement = ShardPlacement::Sticky;
     if (scenario_.balanced_shards) options.placement = ShardPlacement::Balanced;

@@ -16,6 +16,7 @@ public:
         std::optional<Actors<Account>> desks; ///< their asks expire
         std::optional<Actors<Vault>> vaults;
         std::optional<Actors<Purse>> purses;
+        std::shared_ptr<void> tallies;     ///< the Actors of the durable drills
         std::shared_ptr<void> carts;       ///< the Actors of either build
         std::shared_ptr<void> application; ///< what the process ran before
     };
@@ -23,6 +24,7 @@ public:
         std::size_t node = 0;
         Types* types = nullptr; ///< its process owns them
         bool reaches_store = true;
+        bool loses_only_replies = false; ///< without `reaches_store`, its calls still take effect
     };
     static constexpr std::size_t keys = 12;
     static constexpr Duration usual_store_delay_max = std::chrono::milliseconds{10};
@@ -45,10 +47,10 @@ public:
     Pay mint(const char* type, const std::string& key);
     /// Its ask has failed, so the row need not hold it.
     void write_off(const Pay& pay) { minted_.at(pay.coin) = {}; }
-    template <class Type>
-    result<bool> ask(const Actors<Type>& type, const std::string& key, const Pay& pay) {
-        const auto reply = std::make_shared<std::optional<result<bool>>>();
-        type.async_ask(key, pay, ask_timeout, [reply](result<bool> outcome) { *reply = std::move(outcome); });
+    template <class Type, class Message, class Outcome = result<ReplyOf<Message>>>
+    Outcome ask(const Actors<Type>& type, const std::string& key, const Message& message) {
+        const auto reply = std::make_shared<std::optional<Outcome>>();
+        type.async_ask(key, message, ask_timeout, [reply](Outcome outcome) { *reply = std::move(outcome); });
         require(world.run_until([&] { return reply->has_value(); }, 2 * ask_timeout),
                 "an ask never completes");
         return **reply;
