@@ -195,13 +195,19 @@ constexpr LogRow entities_log_codes[] = {
      "error",
      "this host takes no shards, because [stored states do not fit it]; `error` names the field"},
     {{"sharding.host.compatible"}, "info", "no such state is left, so it takes shards"},
+    {{"sharding.host.new_site"},
+     "error",
+     "this host takes no shards, because its data center has never hosted the type `name`, of which the data "
+     "center `default` has stored entities; `rename` and `start_empty` hold the SQL for either choice"},
+    {{"sharding.host.site_admitted"}, "info", "that refusal has ended"},
     {{"sharding.shapes.changed"},
      "warning",
      "an operator has [changed a type's shapes]; the tag is in `forgotten` or `assumed`"},
     {{"sharding.state.fields_lost"},
      "warning",
-     "the entity `key` has changed a state whose [own `Serializer`] does not write back all stored bytes, so "
-     "the fields of a newer program may be lost; once per activation"},
+     "the entity `key` has changed `field` and lost the fields of a newer program there, under "
+     "`drop-newer-fields` or because its [own `Serializer`] does not write back all stored bytes; once per "
+     "activation"},
     {{"sharding.state.oversized"},
      "warning",
      "the entity `key` has written a state of over 100 kB, with its `bytes`; at most once in 10 s per type"},
@@ -280,7 +286,12 @@ constexpr LogRow entities_log_codes[] = {
     {{"sharding.key.start_failed"},
      "error",
      "the load, the constructor or `on_start` failed; the stored or handed-over state stays"},
-    {{"sharding.key.save_failed"}, "error", "a write of `save_interval` or a commit of turns failed"},
+    {{"sharding.key.save_failed"},
+     "error",
+     "a commit of turns has failed; or a write at a stop or of `save_interval`, which is repeated"},
+    {{"sharding.key.unsaved"},
+     "warning",
+     "a plain `Actor` has stopped or moved without a save, because a turn has thrown since its last one"},
     {{"sharding.tells.uncommitted"},
      "error",
      "so many `tells` to `key` have run, but their commit has failed or its outcome stays unknown; they are "

@@ -44,7 +44,7 @@ public:
     /// Destroys the shard's entities as they are.
     void discard(Shard shard, const Error& why);
 
-    /// Whether a key that has not started holds a state that save_interval could not write.
+    /// Whether a key that has not started holds a state that its last stop could not write.
     static bool has_unsaved(EntityTable& table);
     /// Whether tells wait for such a key.
     static bool has_dormant_tells(EntityTable& table);
