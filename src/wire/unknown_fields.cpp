@@ -136,6 +136,12 @@ std::optional<UnknownFields> UnknownFields::find(const Shape& reader, std::strin
     return found;
 }
 
+UnknownFields UnknownFields::in_whole(std::string_view stored, std::string_view own) {
+    UnknownFields found;
+    found.holders_.push_back({std::nullopt, std::string{own}, std::string{stored}});
+    return found;
+}
+
 UnknownFields::Merged UnknownFields::merge(const Shape& reader, std::string_view changed) const {
     const bool is_whole = !holders_.empty() && !holders_.front().field;
     if (is_whole && changed == holders_.front().own) return {holders_.front().stored};

@@ -19,6 +19,8 @@ public:
     /// nothing.
     static std::optional<UnknownFields> find(const Shape& reader, std::string_view stored,
                                              std::string_view own);
+    /// For a state that is known to have some, and cannot be taken apart. It keeps them until it changes.
+    static UnknownFields in_whole(std::string_view stored, std::string_view own);
 
     struct Merged {
         std::string bytes{};

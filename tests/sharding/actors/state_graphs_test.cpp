@@ -132,6 +132,16 @@ TEST_F(StateGraphs, AnOlderReleaseReadsAGraphWithNewerFieldsAndCannotChangeIt) {
     EXPECT_EQ(ask(again, "a", Plan{}).value(), "40 jobs, 39 joined");
 }
 
+TEST_F(StateGraphs, AfterARollbackTheSettingLetsAnOlderReleaseChangeAGraph) {
+    const auto newer = deploy<Project<TimedJob>>();
+    ask(newer, "a", Plan{.jobs = 40}).value();
+    drops_newer_fields = true;
+    const auto older = deploy<Project<Job>>();
+    EXPECT_EQ(ask(older, "a", Plan{.jobs = 1}).value(), "41 jobs, 40 joined");
+    EXPECT_EQ(total("sharding.state.fields_lost"), 1);
+    EXPECT_EQ(ask(deploy<Project<TimedJob>>(), "a", Plan{}).value(), "41 jobs, 40 joined");
+}
+
 TEST_F(StateGraphs, AStateThatCannotBeWrittenFailsTheTurnThatSavesIt) {
     const auto projects = deploy<Project<Job>>();
     ask(projects, "a", Plan{.jobs = 40}).value();
