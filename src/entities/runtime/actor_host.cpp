@@ -19,7 +19,7 @@ result<KeyRecord> dormant_record(std::string_view bytes) {
 }
 
 /// The record of this key holds ShapeRegistry::long_shapes() while a shard moves. No message can have so long
-/// a key, so a host of 0.14.0 leaves the record dormant, and passes it on.
+/// a key, so no entity has it.
 const std::string& long_shapes_key() {
     static const std::string key(ShardGroup::key_bytes_max + 1, '\0');
     return key;
@@ -304,6 +304,14 @@ bool ActorHost::has_unsaved(EntityTable& table) {
     });
 }
 
+bool ActorHost::has_dormant_tells(EntityTable& table) {
+    return std::ranges::any_of(table.slots(), [&table](const EntityTable::Slot& slot) {
+        if (!slot.is_used() || slot.entity || !table.state_of(slot).starts_with('\1')) return false;
+        const auto record = dormant_record(table.state_of(slot));
+        return record && std::ranges::any_of(record->letters, &EntityLetter::is_tell);
+    });
+}
+
 void ActorHost::close(Shard shard, UniqueFunction<void()> done) {
     shards_[shard].is_ending = true;
     walk(shard, [this, shard, done = std::move(done)](net::TimeBudget& budget) mutable {
@@ -317,11 +325,13 @@ void ActorHost::close(Shard shard, UniqueFunction<void()> done) {
 void ActorHost::close_cells(Shard shard, UniqueFunction<void()> done) {
     Hosted& hosted = shards_[shard];
     const bool has_lease = loop().has_lease();
-    if (!has_lease && hosted.cells > 0 && context().options.save_interval)
+    if (!has_lease && hosted.cells > 0 && std::ranges::any_of(cells_of(hosted), &Cell::has_unsaved_state))
         context().note_unsaved({Errc::timed_out, {}, "the node's lease has expired"});
     if (!hosted.is_active && hosted.table && has_unsaved(*hosted.table))
         context().note_unsaved({Errc::closed, {}, "the last host stopped during its move"});
     if (!hosted.is_active || !has_lease) {
+        if (hosted.table && has_dormant_tells(*hosted.table))
+            context().note_lost_tell({Errc::closed, {}, "the last host stopped during their move"});
         discard(shard, {Errc::closed, {}, "its host has stopped"});
         return done();
     }

@@ -7,6 +7,7 @@
 
 namespace muster::sharding {
 
+class LoopMemory;
 class SendWakes;
 class StartQueue;
 class VerifyQueue;
@@ -27,6 +28,9 @@ struct StartingState {
     Source source = Source::Constructor;
     std::optional<std::string> stored{};
     std::uint64_t stored_shape = 0; ///< its tag
+    // What the claim has left and found in the row. Zero without a store.
+    KeyFence fence{};
+    std::uint64_t stored_version = 0;
 };
 
 class Saving {
@@ -84,6 +88,8 @@ public:
     virtual bool answers_repetition(const Incoming& ask, std::string_view idempotency_key) = 0;
     virtual void begin_turn(Call& call) = 0;
     virtual void end_turn(Call& call, detail::StateAccess access, bool has_thrown, bool is_from_sender) = 0;
+    /// A handler or on_stop that may change the state has thrown, or has timed out.
+    virtual void note_thrown_turn() noexcept {}
     /// After on_start, and after each message. A use keeps the entity in memory.
     virtual void note_turn(bool is_use) = 0;
 
@@ -102,7 +108,9 @@ public:
 
     // --- deactivation
 
-    /// Whether the state is written when the entity stops, as with ActorOptions::save_interval.
+    /// A turn has thrown since the last save, and so the state is not written when the entity stops.
+    virtual bool has_thrown() const noexcept { return false; }
+    /// Whether a changed state is written when the entity stops.
     virtual bool saves_at_stop() const noexcept { return false; }
     /// For one that does: whether the store lacks the entity's state, or these bytes, and their write.
     virtual bool has_unsaved_state() const noexcept { return false; }
@@ -122,12 +130,15 @@ struct SavingServices {
     StartQueue& starts;
     VerifyQueue& verifications;
     SendWakes& send_wakes;
+    LoopMemory& memory;
     /// The claim of this key has been verified, or could not be.
     std::function<void(const TurnOwner&)> on_verified;
     /// Fails the waiting asks of this key that have an idempotency key.
     std::function<void(EntityPort&, const Error&)> refuse_idempotent_asks;
     /// Visits their keys, oldest first, until the visitor returns false.
     std::function<void(EntityPort&, const std::function<bool(std::string_view)>&)> visit_idempotency_keys;
+    /// Gives the key the tells of its failed commit, and then the later ones that were in no commit.
+    std::function<void(EntityPort&, UnsettledTells, std::vector<EntityLetter>)> return_tells;
 };
 
 /// Null for a type without a store. Such an entity uses no_saving(), which has no state, and so costs it no

@@ -16,11 +16,13 @@ struct GroupSettings {
     std::uint64_t instance = 0;
     Epoch epoch_floor = 0;
     std::size_t state_bytes_max = 0;
-    OfferLimit offer_limit{limits::offer_bytes_max};
     std::uint32_t weight = 1;
     /// Absent: the node only sends, until GroupCore::on_prepared().
     std::optional<HostTraits> traits = HostTraits{};
     bool has_restarted_often = false; ///< so it asks the others whether it is in a crash loop
+    /// Higher in a build whose states have more fields inside their fields. A host with fewer cannot change
+    /// all of such a state.
+    std::uint64_t nested_fields = 0;
 };
 
 /// Failures that are logged and counted.

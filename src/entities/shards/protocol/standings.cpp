@@ -49,7 +49,7 @@ void Standings::set_accused(std::set<NodeId> accused) {
 }
 
 void Standings::set_misfit(std::string_view why) {
-    constexpr std::size_t misfit_bytes_max = 1024;
+    constexpr std::size_t misfit_bytes_max = 4096; // room for the SQL that renames a data center
     misfit_ = utf8_front(why, misfit_bytes_max);
     holdings_version_.reset();
 }
@@ -98,7 +98,7 @@ void Standings::publish() {
             .epoch = own_.epoch,
             .is_sending = is_sending,
             .misfit = misfit_,
-            .offer_limit = settings_.offer_limit};
+            .nested_fields = {settings_.nested_fields}};
     if (shuns_all) {
         own_.shunned.resize(settings_.count);
         std::iota(own_.shunned.begin(), own_.shunned.end(), Shard{0});
@@ -144,23 +144,6 @@ bool Standings::can_receive(NodeId node) const {
     return health_of(node, peers_.at(node)) <= worst;
 }
 
-NodeId Standings::receiver_of(Shard shard, std::size_t state_bytes, bool counts_unready) const {
-    std::map<Placement::Health, std::vector<NodeId>> by_health;
-    for (const auto& [id, entry] : roster_.entries()) {
-        // An early host counts too.
-        const bool will_host = id != roster_.self() && entry.profile && entry.profile->is_host;
-        const Standing* const standing = will_host ? of(id) : nullptr;
-        if (!standing || standing->is_leaving) continue;
-        // A host names its limit only once it is ready.
-        if (standing->is_ready ? state_bytes <= standing->offer_limit.bytes : counts_unready)
-            by_health[can_receive(id) ? health_of(id, peers_.at(id)) : Placement::Health::Leaving].push_back(
-                id);
-    }
-    if (by_health.empty()) return NodeId::None;
-    const std::vector<NodeId>& best = by_health.begin()->second;
-    return best[shard % best.size()];
-}
-
 bool Standings::is_complete() const {
     return std::ranges::all_of(roster_.entries(), [this](const auto& one) {
         return !one.second.is_host() || of(one.first) != nullptr || accused_.contains(one.first);
@@ -186,8 +169,8 @@ std::vector<Placement::Host> Standings::hosts() const {
     for (const auto& [id, peer] : peers_) {
         const Roster::Entry* const entry = roster_.participant(id);
         if (entry && entry->is_host() && peer.standing && peer.standing->is_ready)
-            all.push_back(
-                {entry->member, peer.standing->weight, health_of(id, peer), peer.standing->shunned});
+            all.push_back({entry->member, peer.standing->weight, health_of(id, peer), peer.standing->shunned,
+                           peer.standing->nested_fields.count});
     }
     return all;
 }

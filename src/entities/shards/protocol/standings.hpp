@@ -26,7 +26,7 @@ public:
     /// Meanwhile this host shuns every shard, unless it is the oldest and all others do so too. A singleton
     /// that starts nowhere therefore waits on the host where it would be without any shunning.
     void set_starts_failing(bool are_failing) noexcept { are_starts_failing_ = are_failing; }
-    /// See Standing::misfit. Only the first 1 024 bytes are kept.
+    /// See Standing::misfit. Only the first 4 096 bytes are kept.
     void set_misfit(std::string_view why);
     /// One host's misfit if every host has one, and otherwise empty.
     const std::string& misfit_of_all_hosts() const;
@@ -47,9 +47,6 @@ public:
 
     /// Whether the host may be offered a shard now. Only a leaver offers to an accused one.
     bool can_receive(NodeId node) const;
-    /// One of the healthiest hosts that stay and may accept a state of this size, or None. One that cannot
-    /// receive now is the last choice.
-    NodeId receiver_of(Shard shard, std::size_t state_bytes, bool counts_unready) const;
     const std::set<NodeId>& accused() const noexcept { return accused_; }
     /// Null until it is known.
     const Standing* of(NodeId node) const;
