@@ -101,7 +101,7 @@ TEST_F(PruningOnThreeNodes, AKeyThatWasOnlyReadKeepsItsRowUntilItsHostCrashes) {
     EXPECT_TRUE(kit.world().run_until([this] { return !has_row("a"); }, 90s));
 }
 
-TEST_F(Pruning, AnEarlierGenerationLosesItsErasedKeysAtOnceAndItsMereClaimsLater) {
+TEST_F(Pruning, AStoppedGenerationLosesItsErasedKeysWithinAMinuteAndItsMereClaimsLater) {
     const auto direct = kit.store().another_client();
     for (const char* key : {"claimed", "erased"})
         direct->load({scope, key, {}}, [](const result<StoredState>& loaded) { EXPECT_TRUE(loaded); });
