@@ -47,6 +47,11 @@ struct PlainOperand : boost::asio::awaitable<T> {
     explicit PlainOperand(boost::asio::awaitable<T> whole) : boost::asio::awaitable<T>(std::move(whole)) {}
 };
 
+template <class T>
+inline constexpr bool is_plain_awaitable = false;
+template <class T>
+inline constexpr bool is_plain_awaitable<boost::asio::awaitable<T>> = true;
+
 using AwaiterCell = std::shared_ptr<boost::asio::cancellation_slot>;
 using AwaiterCells = std::vector<AwaiterCell>;
 

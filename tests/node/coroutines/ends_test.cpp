@@ -2,6 +2,7 @@
 /// What the end of a registration, a leave and a downing do to the calls of a coroutine handler.
 #include "fixture.hpp"
 #include "node/common/exit_deadline.hpp"
+#include <boost/asio/as_tuple.hpp>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
 #include <boost/asio/experimental/awaitable_operators.hpp>
@@ -165,20 +166,29 @@ protected:
         begin_leave();
     }
 
-    enum class Form { Alone, LeftOfRace, RightOfRace, InNestedRace, InBoth, InBothInRace };
+    enum class Form : std::uint8_t {
+        Alone,
+        LeftOfRace,
+        RightOfRace,
+        InNestedRace,
+        InBoth,
+        InBothInRace,
+        AsTuple
+    };
     awaitable<void> await_leave() {
         using namespace boost::asio::experimental::awaitable_operators;
-        auto leaving = node(0).async_leave(use_awaitable);
-        auto first = never.wait();
-        auto second = never.wait();
-        if (form == Form::Alone) static_cast<void>(co_await std::move(leaving));
-        if (form == Form::LeftOfRace) co_await (std::move(leaving) || std::move(first));
-        if (form == Form::RightOfRace) co_await (std::move(first) || std::move(leaving));
-        if (form == Form::InNestedRace)
-            co_await (std::move(leaving) || std::move(first) || std::move(second));
-        if (form == Form::InBoth) co_await (std::move(first) && std::move(leaving));
-        if (form == Form::InBothInRace)
-            co_await ((std::move(leaving) && std::move(first)) || std::move(second));
+        const auto leave = [this] { return node(0).async_leave(use_awaitable); };
+        switch (form) {
+        case Form::Alone: static_cast<void>(co_await leave()); break;
+        case Form::LeftOfRace: co_await (leave() || never.wait()); break;
+        case Form::RightOfRace: co_await (never.wait() || leave()); break;
+        case Form::InNestedRace: co_await (leave() || never.wait() || never.wait()); break;
+        case Form::InBoth: co_await (never.wait() && leave()); break;
+        case Form::InBothInRace: co_await ((leave() && never.wait()) || never.wait()); break;
+        case Form::AsTuple:
+            co_await (node(0).async_leave(boost::asio::as_tuple(use_awaitable)) || never.wait());
+            break;
+        }
     }
     void expect_leave_after_other_calls(Form awaited) {
         form = awaited;
@@ -213,6 +223,8 @@ TEST_P(CoroutineThatLeaves, IsRecognisedBesideAnotherAwaitedOperation) {
 }
 
 TEST_P(CoroutineThatLeaves, IsRecognisedInAMixedChain) { expect_leave_after_other_calls(Form::InBothInRace); }
+
+TEST_P(CoroutineThatLeaves, IsRecognisedWithAnAdaptedToken) { expect_leave_after_other_calls(Form::AsTuple); }
 
 TEST_P(CoroutineThatLeaves, MayHaveCompany) {
     begin({.calls_max = 2}, {"stop", "stop"});
