@@ -560,6 +560,16 @@ TEST_F(SaveAtStop, WithAnIntervalAThrownTurnPreventsNoSave) {
     EXPECT_EQ(state_of("a"), "h");
 }
 
+TEST_F(SaveAtStop, AHostWithAnIntervalSavesWhatOneWithoutHasNot) {
+    form(1);
+    ASSERT_FALSE(run("a", "half"));
+    options.save_interval = 1s;
+    add_host();
+    ASSERT_TRUE(leave(1) && add("a", "x"));
+    run_for(2s);
+    EXPECT_EQ(stored("a"), "hx");
+}
+
 TEST_F(SaveAtStop, TheChangesWaitForAStoreThatIsAwayAlsoAcrossAMove) {
     options.idle_timeout = 1s;
     form(2);
