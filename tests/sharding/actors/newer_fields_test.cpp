@@ -83,7 +83,7 @@ struct DurableQueue : DurableActor<DurableQueue<Item>, Add, Do, Later, Remind, S
         co_return state.change(change.text);
     }
     std::string on(Later /*message*/) const { return state.text(); }
-    std::string on(const Remind& change) { return this->remind("change", 1s, with<Add>(change.text)), ""; }
+    std::string on(const Remind& change) { return this->remind("change", with<Add>(change.text), 1s), ""; }
     std::string on(const SendToA& change) {
         return this->template send<DurableQueue>("a", with<Add>(change.text)), "";
     }
@@ -100,7 +100,7 @@ struct PlainQueue : Actor<PlainQueue<Item>, Add, Do, DoBeside, Later, LookLater,
     std::string on(Later /*message*/) const { return state.text(); }
     void on(LookLater /*message*/, ReplyTo<std::string> asker) const { asker.reply(state.text()); }
     awaitable<std::string> on(Remind change) {
-        auto reminding = this->remind("change", 1s, with<Add>(change.text));
+        auto reminding = this->remind("change", with<Add>(change.text), 1s);
         co_await std::move(reminding);
         co_return "";
     }
