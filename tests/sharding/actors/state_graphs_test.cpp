@@ -29,7 +29,8 @@ struct ConstJob {
     std::vector<std::shared_ptr<const ConstJob>> needs{};
 };
 
-/// Adds jobs, each of which needs those just before it. The reply is summary_of() the state.
+/// Adds jobs, each of which needs those just before it, or removes the last ones. The reply is summary_of()
+/// the state.
 struct Plan {
     static constexpr auto manifest = "plan";
     using Reply = std::string;
@@ -57,6 +58,7 @@ std::string extend(Board<Item>& board, const Plan& plan) {
         const long id = std::ssize(jobs);
         jobs.push_back(std::make_shared<Item>(Item{id, {jobs.end() - std::min(id, plan.needs), jobs.end()}}));
     }
+    if (plan.jobs < 0) jobs.erase(jobs.end() + plan.jobs, jobs.end());
     if (plan.throws) throw std::runtime_error{"the plan has failed"};
     return summary_of(board);
 }
@@ -84,7 +86,8 @@ struct DurableProject : DurableActor<DurableProject, Plan> {
     std::string on(Plan plan) { return extend(state, plan); }
     Board<const ConstJob> state;
 };
-struct Archive : DurableActor<Archive, Plan> {
+struct Archive : Actor<Archive, Plan> {
+    explicit Archive(bool /*has_store*/) {}
     std::string on(Plan /*plan*/) const { return state.name; }
     result<NamedJob> on_unreadable_state(std::span<const std::byte> bytes) const {
         Board<Job> old;
@@ -140,6 +143,18 @@ TEST_F(StateGraphs, AfterARollbackTheSettingLetsAnOlderReleaseChangeAGraph) {
     EXPECT_EQ(ask(older, "a", Plan{.jobs = 1}).value(), "41 jobs, 40 joined");
     EXPECT_EQ(total("sharding.state.fields_lost"), 1);
     EXPECT_EQ(ask(deploy<Project<TimedJob>>(), "a", Plan{}).value(), "41 jobs, 40 joined");
+}
+
+TEST_F(StateGraphs, AGraphThatShrinksReturnsToTheTreeFormWithItsLinks) {
+    const auto newer = deploy<Project<TimedJob>>();
+    ask(newer, "a", Plan{.jobs = 40}).value();
+    drops_newer_fields = true;
+    const auto older = deploy<Project<Job>>();
+    ask(older, "a", Plan{.jobs = -35}).value();
+    EXPECT_TRUE(stored().starts_with('\xff'));
+    ask(older, "a", Plan{}).value();
+    EXPECT_THAT(show(), HasSubstr(R"("memoryBytes":)" + std::to_string(stored().size())));
+    EXPECT_EQ(ask(deploy<Project<TimedJob>>(), "a", Plan{}).value(), "5 jobs, 4 joined");
 }
 
 TEST_F(StateGraphs, AStateThatCannotBeWrittenFailsTheTurnThatSavesIt) {
