@@ -12,7 +12,7 @@
 
 namespace muster::sharding {
 
-/// For an entity whose commit has failed while its shard leaves. The `later` tells have run after those of
+/// For an entity whose commit has failed. The `later` tells have run after those of
 /// the commit, and were in none.
 void requeue_tells(const EntityPort& key, PendingWork& pending, UnsettledTells unsettled,
                    std::vector<EntityLetter> later);

@@ -30,6 +30,7 @@ struct Batch {
     std::vector<Transaction::Output> outputs{};
     HandledTells tells{};
     std::size_t bytes = 0;
+    std::size_t actions = 0; ///< the outputs that are no replies
     bool has_state = false;
     bool erases = false;
     bool erases_all = false;

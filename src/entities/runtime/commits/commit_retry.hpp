@@ -16,6 +16,10 @@ public:
     /// The pause before the next attempt, or the error with which the commit ends. That is timed_out if an
     /// earlier attempt may have taken effect. `has_tells`: handled tells depend on the commit.
     result<Duration> after(const Error& failure, LifeCycle::ShardState shard, bool has_tells, Instant now);
+    /// For the error with which a commit has ended.
+    static bool may_have_landed(const Error& failure) noexcept {
+        return failure == Errc::timed_out || failure == Errc::unreachable || failure == Errc::closed;
+    }
     std::uint64_t repetitions() const noexcept { return repetitions_; }
 
 private:

@@ -128,6 +128,9 @@ void Borrower::on_return(Cell* cell, const Delivery& message) {
         const std::string payload = encode_record(ReturnReply{.received = received, .settles_tells = true});
         message.reply(reply_manifest, payload_of(payload));
     };
+    // A shard that ends for good has forgotten its loans, so the holder must report what is lost.
+    if (host_.context().is_halted && (!cell || !cell->is_borrowed()))
+        return message.fail({Errc::closed, {}, "its host has stopped"});
     // It is a repetition, or the shard was created anew and has run the key since.
     if (!cell || !cell->is_borrowed() || cell->pending().borrow.value().loan != part->loan)
         return reply(part->total);
