@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Clusters with real nodes of the previous release, which run with its recommended defaults."""
+"""Clusters with real nodes of the previous release."""
 
 import itertools
-import time
 
 import actor_checker as rules
 import released
@@ -13,6 +12,7 @@ from load_node import require, wait_until
 from scenarios.bank import Bank
 from scenarios.entities import Entities
 from scenarios.resets import reset_with_a_backlog
+from scenarios.store_outages import Tallies
 from scenarios.stored_actors import GROUPS, KEYS, StoredLists
 
 
@@ -164,6 +164,22 @@ def the_release_upgrades_and_rolls_back_on_one_postgres(c):
     upgrade_with_a_store(c, Postgres)
 
 
+@scenario(tls=False)
+def the_release_runs_no_tell_twice_that_it_inherits_with_an_unsettled_commit(c):
+    """It drops the tells of that commit, so their former host fails its leave. The later ones run."""
+    tallies = Tallies(c, program=released.load_program(c.options, folder="actor_load"))
+    tallies.program = c.options.actor_load
+    tallies.hosts()[0].leave()
+    victim = tallies.start(0)
+    tallies.wait_for_commits()
+    assert tallies.stop_without_database(victim, "replies") != 0, "the leave has not reported the tells"
+    stored = tallies.stored()
+    log = (c.log_dir / f"{victim.name}.log").read_text()
+    assert "host of 0.15.0" in log, "the leaver has not logged the tells"
+    c.facts.update(lost=len(set(tallies.tells("told")) - stored), rerun=len(tallies.rerun() & stored))
+    assert c.facts["rerun"] > 0, "the tells behind that commit have not moved"
+
+
 def roll_back_after_pruning(c, database):
     old, new = released.load_program(c.options, folder="actor_load"), c.options.actor_load
     lists = StoredLists(c, database, entity_type="reminded-lists", program=old)
@@ -177,19 +193,15 @@ def roll_back_after_pruning(c, database):
         for host in hosts:
             replace_stored(lists, host)
 
-    def add_and_erase():
+    def erase_and_await_pruning():
         lists.client.call("add", keys=keys, item=1)
         lists.client.call("erase", keys=keys)
+        wait_until("the erased keys are pruned", lambda: erased_rows() == 0, timeout=60, interval=0.5)
 
-    add_and_erase()
-    # The old host leaves the poll to a new one, because it restarts last. A sweep may begin while it is away.
-    replace(new, 2, 0, 3)
-    replace(old, 1)
-    add_and_erase()
-    time.sleep(7)  # more than the pause between two rounds, since nothing is to happen
-    assert erased_rows() == len(keys), "rows were pruned beside a host of the previous release"
-    replace(new, 1)
-    wait_until("the erased keys are pruned", lambda: erased_rows() == 0, timeout=60, interval=0.5)
+    # Keys are pruned by the old release, by hosts of both, and by the new release.
+    for hosts in (), (2, 3), (0, 1):
+        replace(new, *hosts)
+        erase_and_await_pruning()
 
     replace(old, 1, 2, 3, 0)
     for item in 2, 3:

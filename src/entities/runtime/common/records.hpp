@@ -36,6 +36,8 @@ void serialize_fields(Archive& archive, Fields&... fields) {
 inline constexpr std::string_view room_manifest = "muster.room";
 inline constexpr std::string_view wake_manifest = "muster.wake";
 inline constexpr std::string_view return_manifest = "muster.return";
+// Only the manifest of a letter that moves with its key.
+inline constexpr std::string_view unsettled_tells_manifest = "muster.unsettled_tells";
 // Routed to a shard, with a made-up key.
 inline constexpr std::string_view prune_manifest = "muster.prune";
 // Sent to a node's control path.
@@ -43,6 +45,7 @@ inline constexpr std::string_view busy_manifest = "busy";
 inline constexpr std::string_view relay_manifest = "relay";
 inline constexpr std::string_view census_manifest = "census";
 inline constexpr std::string_view pulse_manifest = "pulse";
+inline constexpr std::string_view erased_manifest = "erased";
 inline constexpr std::string_view shapes_changed_manifest = "shapes changed";
 
 inline constexpr std::string_view reply_manifest = "reply";
@@ -61,6 +64,10 @@ struct MovedFrom {
 /// A message that waits for its key.
 struct EntityLetter {
     bool is_ask_of_application() const noexcept { return !asker.empty() && !manifest.starts_with("muster."); }
+    /// A sender's tell, or UnsettledTells.
+    bool is_tell() const noexcept {
+        return source == Source::Sender && asker.empty() && manifest != wake_manifest;
+    }
 
     std::string manifest{}; ///< or the name of a timer
     std::string payload{};
@@ -86,6 +93,21 @@ struct EntityLetter {
         if (format >= 1) serialize_fields(archive, moved_from);
     }
 };
+
+/// The tells that have run in a commit whose outcome is unknown. They move as the payload of their key's
+/// first letter. So a host of 0.15.0 keeps them in their place, and rejects the letter when its turn comes.
+struct UnsettledTells {
+    // The commit's fence.
+    std::uint64_t generation = 0;
+    FencingToken token{};
+    std::uint64_t activation = 0;
+    std::uint64_t base_version = 0; ///< of the row without the commit
+    std::uint64_t version = 0;      ///< of the row with it
+    std::vector<EntityLetter> tells{};
+    MUSTER_RECORD_FIELDS(generation, token.epoch, token.counter, activation, base_version, version, tells)
+};
+/// 0 for any other letter.
+std::size_t count_unsettled_tells(const EntityLetter& letter);
 
 struct TimerRecord {
     std::string name;
@@ -205,7 +227,13 @@ struct ReturnPart {
 };
 struct ReturnReply {
     std::uint64_t received = 0; ///< the total once the owner needs no more
-    MUSTER_RECORD_FIELDS(received)
+    bool settles_tells = false; ///< the owner knows UnsettledTells; 0.15.0 omits it
+
+    template <class Archive>
+    void serialize(Archive& archive, unsigned format) {
+        serialize_fields(archive, received);
+        if (format >= 1) serialize_fields(archive, settles_tells);
+    }
 };
 
 struct RunningLoan {
@@ -264,18 +292,20 @@ struct WakeReply {
 struct Pulse {
     std::int64_t wall_ms = 0;
     bool is_reply = false;
-    bool has_polled = false;       ///< just now, with success
-    bool hears_half = false;       ///< PollDuty::hears_half()
-    std::uint64_t generation = 0;  ///< Generation::newest()
-    std::uint32_t reconnects = 0;  ///< Storage::reconnects()
-    std::uint64_t clock_round = 0; ///< of MajorityClock, or 0; a reply repeats it
-    bool prunes = false;           ///< its entities stay correct if unused rows are deleted; 0.14.0 omits it
+    bool has_polled = false;        ///< just now, with success
+    bool hears_half = false;        ///< PollDuty::hears_half()
+    std::uint64_t generation = 0;   ///< Generation::newest()
+    std::uint32_t reconnects = 0;   ///< Storage::reconnects()
+    std::uint64_t clock_round = 0;  ///< of MajorityClock, or 0; a reply repeats it
+    bool prunes = false;            ///< always sent as true, since a poller of 0.15.0 waits for it
+    bool takes_erased_rows = false; ///< 0.15.0 omits it
 
     template <class Archive>
     void serialize(Archive& archive, unsigned format) {
         serialize_fields(archive, wall_ms, is_reply, has_polled, hears_half, generation, reconnects,
                          clock_round);
         if (format >= 3) serialize_fields(archive, prunes);
+        if (format >= 4) serialize_fields(archive, takes_erased_rows);
     }
 };
 
@@ -287,6 +317,11 @@ struct ListedRow {
     std::uint64_t activation = 0;
     std::uint64_t version = 0;
     MUSTER_RECORD_FIELDS(key, generation, token.epoch, token.counter, activation, version)
+};
+/// The rows of the keys that a host has just erased, for the poller.
+struct ErasedRows {
+    std::vector<ListedRow> rows{};
+    MUSTER_RECORD_FIELDS(rows)
 };
 /// Unused rows of one shard, from which no send waits.
 struct PruneRequest {
@@ -399,10 +434,11 @@ result<Record> decode_record(std::string_view bytes);
 BOOST_CLASS_VERSION(muster::sharding::EntityLetter, 1)
 BOOST_CLASS_VERSION(muster::sharding::TimerRecord, 1)
 BOOST_CLASS_VERSION(muster::sharding::Inheritance, 5)
+BOOST_CLASS_VERSION(muster::sharding::ReturnReply, 1)
 BOOST_CLASS_VERSION(muster::sharding::ReminderRecord, 4)
 BOOST_CLASS_VERSION(muster::sharding::BeatRecord, 2)
 BOOST_CLASS_VERSION(muster::sharding::ShapeRecord, 1)
 // The previous release reads the later fields of these three only if their numbers announce them.
 BOOST_CLASS_VERSION(muster::sharding::Wake, 2)
 BOOST_CLASS_VERSION(muster::sharding::WakeReply, 1)
-BOOST_CLASS_VERSION(muster::sharding::Pulse, 3)
+BOOST_CLASS_VERSION(muster::sharding::Pulse, 4)
