@@ -174,6 +174,25 @@ TEST_F(StateShapes, SaveIntervalStoresOnlyTheTurnsThatKeepThem) {
     EXPECT_EQ(get(start<Wallet<Appended>>()).value(), "500 ada ada");
 }
 
+TEST_F(StateShapes, ARefusedSaveCostsNoEarlierChangeAtTheNextStop) {
+    struct Mixed : Actor<Mixed, Add> {
+        explicit Mixed(bool /*has_store*/) {}
+        awaitable<std::string> on(Add add) {
+            state.set(add.text);
+            if (add.text == "count") co_await save();
+            co_return state.text();
+        }
+        First state;
+    };
+    const auto newer = deploy<Wallet<Appended>>();
+    ASSERT_TRUE(set(newer, "ada"));
+    const auto older = deploy<Mixed>();
+    ASSERT_TRUE(set(older, "500"));
+    EXPECT_THAT(set(older, "count"), FailsWith(Errc::mismatch, HasSubstr("state.lines")));
+    ASSERT_TRUE(leave(1));
+    EXPECT_EQ(get(start<Wallet<Appended>>()).value(), "500 ada ada");
+}
+
 /// A payment whose `options` are an empty struct in the older build.
 template <class Options>
 struct Payment {
