@@ -21,7 +21,6 @@ inline SiteStatements site_sql(SqlDialect dialect, const StoreScope& scope) {
     const auto literal = [dialect](std::string_view name) { return name_literal(dialect, name); };
     const std::string cluster = literal(scope.cluster);
     const std::string site = literal(scope.data_center);
-    const std::string lives = literal("muster.lives");
     const std::string in_site = fmt::format("WHERE (cluster, data_center) = ({}, {})", cluster, site);
     const std::string in_default =
         fmt::format("WHERE (cluster, data_center) = ({}, {})", cluster, literal("default"));
@@ -29,9 +28,9 @@ inline SiteStatements site_sql(SqlDialect dialect, const StoreScope& scope) {
     // A type of which "default" had nothing may have run in the named data center meanwhile. Its rows there
     // win, unless they were never written: a stopped cluster needs no claim and no floor.
     std::string rename = fmt::format("BEGIN; DELETE FROM muster_entities {} AND version = 0; ", in_site);
-    rename += fmt::format("DELETE FROM muster_entities {} AND (state IS NULL OR type IN ({}, {})) "
+    rename += fmt::format("DELETE FROM muster_entities {} AND (state IS NULL OR substr(type, 1, 7) = {}) "
                           "AND (type, key) IN (SELECT type, key FROM muster_entities {}); ",
-                          in_default, lives, literal("muster.shapes"), in_site);
+                          in_default, literal("muster."), in_site);
     for (const char* const table : {"muster_entities", "muster_reminders", "muster_replies"})
         rename += fmt::format("UPDATE {} SET data_center = {} {}; ", table, site, in_default);
 
@@ -40,7 +39,7 @@ inline SiteStatements site_sql(SqlDialect dialect, const StoreScope& scope) {
         rename + "COMMIT;",
         fmt::format("INSERT INTO muster_entities (cluster, data_center, type, key, fence, version, state) "
                     "VALUES ({0}, {1}, {2}, {3}, {4}, 1, {4}) ON CONFLICT DO NOTHING;",
-                    cluster, site, lives, literal(empty_site_key), no_bytes)};
+                    cluster, site, literal("muster.lives"), literal(empty_site_key), no_bytes)};
 }
 
 } // namespace muster::store
