@@ -167,6 +167,7 @@ TEST_F(OverloadedMailbox, GivesAWorkerAQuarterOfItsProgressBesideAnEndlessStream
 }
 
 TEST_F(OverloadedMailbox, ReleasesAPriorityLaneBesideAnEndlessStream) {
+    transport.priority_bytes_max = transport.association_bytes_max;
     start();
     priority_sender = 2;
     stream(1, 2);

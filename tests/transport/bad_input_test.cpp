@@ -59,7 +59,7 @@ protected:
     std::uint16_t port() const { return *victim_->address().port; }
     wire::Hello hello() const {
         wire::Hello h;
-        h.features = wire::features_known & ~std::uint64_t{wire::feature_tell_parts};
+        h.features = wire::features_known & ~std::uint64_t{wire::feature_beats};
         h.cluster_name = "test";
         h.from = raw_self_;
         h.to = victim_->address();
@@ -293,7 +293,7 @@ TEST_P(BadInput, APeerThatCallsItselfByOurAddressIsRefused) {
 TEST_P(BadInput, AFrameThatWasNotAgreedUponEndsTheLink) {
     RawPeer raw{*runtime_};
     greet(raw);
-    raw.send(wire::Credit{1, 1});
+    raw.send(wire::ClusterFrame{ClusterMessage{Beat{}}});
     expect_goodbye(raw);
 }
 

@@ -88,7 +88,9 @@ TEST_P(BadSessionPeer, ThatPausesARecipientBeforeResumedEndsTheSession) {
     dial_for_a_tell();
     await_resume();
     raw.send(wire::ApplyRules{});
-    expect_violation("before Resumed");
+    // The unsent tell makes the node dial again, so `raw` does not keep the Goodbye.
+    ASSERT_TRUE(run_until([&] { return logged_about("transport.session.failed", "before Resumed"); }));
+    EXPECT_EQ(metric("transport.sessions.violations"), 1);
 }
 
 TEST_P(BadSessionPeer, ThatPausesTooManyRecipientsEndsTheSessionAndItsPauses) {
