@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "archive_losses.hpp"
 
+#include "object_table.hpp"
 #include <algorithm>
 #include <atomic>
 #include <muster/wire/archive.hpp>
@@ -78,6 +79,7 @@ std::any* detail::note_loaded_pointer(const void* type, std::span<const std::byt
 
 void detail::note_skipped_fields() noexcept {
     if (current_losses) current_losses->note_skipped_fields();
+    ObjectTable::note_skipped_fields();
 }
 
 void detail::note_other_comparator() noexcept {

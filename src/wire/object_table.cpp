@@ -16,6 +16,23 @@ bool has_object_table(const Shape& shape, std::string_view bytes) noexcept {
     return shape.root().kind != Shape::Kind::Unknown && bytes.starts_with(object_table_marker);
 }
 
+std::string_view root_of_table(std::string_view bytes) {
+    bytes.remove_prefix(object_table_marker.size());
+    return IArchive{detail::Evolving{}, std::as_bytes(std::span{bytes}), {}}.get_text();
+}
+
+std::string table_with_root(std::string_view bytes, std::string_view root) {
+    const std::string_view old = root_of_table(bytes);
+    std::string table{object_table_marker};
+    table.append(encode(root.size()).value().text()).append(root);
+    table.append(bytes.substr(static_cast<std::size_t>(old.data() - bytes.data()) + old.size()));
+    return table;
+}
+
+void ObjectTable::note_skipped_fields() noexcept {
+    if (current_object_table != nullptr) ++current_object_table->skips_;
+}
+
 ObjectTable::ObjectTable(std::string_view bytes, const ArchiveLimits& limits)
     : limits_(limits), root_(parse(bytes)), position_{.entry = entries_.size()},
       outer_(std::exchange(current_object_table, this)) {}
@@ -31,6 +48,7 @@ result<std::string_view> ObjectTable::parse(std::string_view bytes) try {
     IArchive in{detail::Evolving{}, std::as_bytes(std::span{bytes}), limits_};
     in.get_bytes(object_table_marker.size());
     const std::string_view root = in.get_text();
+    unread_root_references_ = in.get_varint<std::uint64_t>();
     const std::size_t count = in.get_count(entry_bytes_min);
     entry_of_number_.assign(count, count);
     for (std::size_t entry = 0; entry < count; ++entry) {
@@ -57,6 +75,7 @@ const std::any& ObjectTable::load_reference(IArchive& ar, const void* type,
     if (!root_ || number >= entries_.size() || entry_of_number_[number] >= position_.entry)
         detail::refuse(at, "this pointer names no earlier object of the object table");
 
+    if (position_.entry == entries_.size()) --unread_root_references_;
     const Entry& wanted = entries_[entry_of_number_[number]];
     std::vector<const std::any*>& loaded = loaded_[{wanted.type, reinterpret_cast<std::uintptr_t>(type)}];
     const std::uint32_t depth_left = std::min(ar.depth_left(), limits_.depth_max);

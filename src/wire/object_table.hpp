@@ -13,6 +13,7 @@
 #include <deque>
 #include <map>
 #include <muster/wire/archive.hpp>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -27,6 +28,11 @@ inline constexpr std::string_view object_table_marker = "\xfe"
 /// have one.
 bool has_object_table(const Shape& shape, std::string_view bytes) noexcept;
 
+// For `bytes` that encode_state() has written with an object table.
+std::string_view root_of_table(std::string_view bytes);
+/// `root` has the same references as the one that it replaces.
+std::string table_with_root(std::string_view bytes, std::string_view root);
+
 /// While it lives, the archives of the thread that has constructed it resolve references with it.
 class ObjectTable {
 public:
@@ -39,6 +45,14 @@ public:
     /// The state in the evolving format, with references. Error: malformed, if the table is.
     const result<std::string_view>& root() const noexcept { return root_; }
 
+    /// After the root is loaded: whether fields were skipped in one place only, and no reference of the root
+    /// with them. If they end the root, they are valid in any other table too.
+    bool has_skipped_once_without_references() const noexcept {
+        return skips_ == 1 && unread_root_references_ == 0;
+    }
+
+    /// As detail::note_skipped_fields(), for the table of this thread.
+    static void note_skipped_fields() noexcept;
     /// As detail::load_reference(). Throws Failure.
     const std::any& load_reference(IArchive& ar, const void* type, std::any (*load_object)(IArchive&));
 
@@ -58,6 +72,8 @@ private:
     const std::any& load(Position inner, std::any (*load_object)(IArchive&));
 
     const ArchiveLimits limits_;
+    std::uint64_t unread_root_references_ = 0;
+    std::size_t skips_ = 0;
     std::vector<Entry> entries_;
     std::vector<std::size_t> entry_of_number_;
     std::map<std::size_t, std::vector<std::size_t>> entries_of_type_;

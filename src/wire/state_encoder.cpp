@@ -189,6 +189,7 @@ private:
         };
         out.save_binary(object_table_marker.data(), object_table_marker.size());
         put(root_);
+        out.put_varint(root_.references.size());
         out.put_varint(order.size());
         for (const std::size_t number : order) {
             out.put_varint(number);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "unknown_fields.hpp"
 
+#include "object_table.hpp"
 #include "value_parts.hpp"
 #include <algorithm>
 #include <array>
@@ -143,6 +144,10 @@ UnknownFields UnknownFields::in_whole(std::string_view stored, std::string_view 
 }
 
 UnknownFields::Merged UnknownFields::merge(const Shape& reader, std::string_view changed) const {
+    if (are_trailing() && has_object_table(reader, changed)) {
+        const Merged root = merge(reader, root_of_table(changed));
+        return {table_with_root(changed, root.bytes), root.lost_in};
+    }
     const bool is_whole = !holders_.empty() && !holders_.front().field;
     if (is_whole && changed == holders_.front().own) return {holders_.front().stored};
     auto state = is_whole ? std::nullopt : split_state(reader, changed);

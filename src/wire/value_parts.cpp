@@ -8,6 +8,15 @@ namespace {
 
 constexpr const char* option_tag_advice = "an option's tag must be 0 or 1";
 
+/// Whether a value follows. The root of an object table may have a reference in its place.
+bool read_option_head(IArchive& archive) {
+    if (archive.remaining() == 0 || archive.rest().front() != detail::reference_tag)
+        return archive.get_flag(option_tag_advice);
+    archive.get_byte();
+    archive.get_varint<std::uint64_t>();
+    return false;
+}
+
 } // namespace
 
 bool ValueParts::is_compound(const Shape::Node& node) noexcept {
@@ -27,7 +36,7 @@ ValueParts::ValueParts(const Shape& shape, const Shape::Node& node, std::string_
         return;
     }
     if (node.kind == Option)
-        rounds_left_ = archive_.get_flag(option_tag_advice) ? 1 : 0;
+        rounds_left_ = read_option_head(archive_) ? 1 : 0;
     else if (node.kind == Variant)
         index_ = read_alternative(node);
     else if (node.kind == Array)
@@ -74,7 +83,7 @@ void ValueParts::skip(const Shape::Node& node) {
             archive_.get_byte();
         archive_.get_varint<Uint128>();
         break;
-    case Option: skip_parts(node, archive_.get_flag(option_tag_advice) ? 1 : 0); break;
+    case Option: skip_parts(node, read_option_head(archive_) ? 1 : 0); break;
     case List:
     case Set:
     case Map: skip_parts(node, archive_.get_varint<std::uint64_t>()); break;

@@ -183,10 +183,10 @@ struct Sample {
     std::vector<boost::shared_ptr<std::string>> notes;
 };
 constexpr std::string_view saved_sample =
-    "fe6d75737465720124ff45040c0200020102020203020402050206020702080209020a020b020b0002020c020c0d00010501"
-    "07020000010107010b0202010200020109010f02040202000201030109010f02060202010202040109010f02080202020203"
-    "050109010f020a0202030204060109010f020c0202040205070109010f020e0202050206080109010f021002020602070901"
-    "09010f021202020702080a0109010f021402020802090b0109010f0216020209020a0c020401026869";
+    "fe6d75737465720124ff45040c0200020102020203020402050206020702080209020a020b020b0002020c020c0f0d000105"
+    "0107020000010107010b0202010200020109010f02040202000201030109010f02060202010202040109010f020802020202"
+    "03050109010f020a0202030204060109010f020c0202040205070109010f020e0202050206080109010f0210020206020709"
+    "0109010f021202020702080a0109010f021402020802090b0109010f0216020209020a0c020401026869";
 
 TEST(ObjectTable, IsAStoredFormat) {
     Sample sample{.jobs = plan(12, 2), .last = {}, .none = {}, .notes = {}};
@@ -278,7 +278,8 @@ TEST(ObjectTable, BytesCannotNestAnObjectForEachOfManyTypes) {
     const auto text = [](const auto& value) { return std::string{encode(value).value().text()}; };
     const auto sized = [&](const std::string& bytes) { return text(bytes.size()) + bytes; };
     const auto reference = [&](std::uint64_t number) { return '\2' + text(number); };
-    std::string bytes = std::string{object_table_marker} + sized('\xff' + reference(count - 1)) + text(count);
+    std::string bytes =
+        std::string{object_table_marker} + sized('\xff' + reference(count - 1)) + '\1' + text(count);
     for (std::uint64_t number = 0; number < count; ++number) {
         const std::string fields = '\1' + (number == 0 ? std::string(1, '\0') : reference(number - 1));
         bytes += text(number) + text(number) + sized('\1' + text(2 * fields.size() + 1) + fields);

@@ -5,6 +5,7 @@
 #include <memory>
 #include <stdexcept>
 #include <string>
+#include <type_traits>
 #include <vector>
 
 namespace muster::test::state_graphs {
@@ -133,6 +134,49 @@ TEST_F(StateGraphs, AnOlderReleaseReadsAGraphWithNewerFieldsAndCannotChangeIt) {
     const auto again = deploy<Project<TimedJob>>();
     EXPECT_EQ(stored(), before);
     EXPECT_EQ(ask(again, "a", Plan{}).value(), "40 jobs, 39 joined");
+}
+
+/// A later release of Project, whose state has one more field. A turn that adds jobs sets it.
+template <class Appended>
+struct LongerProject : Actor<LongerProject<Appended>, Plan> {
+    struct State {
+        std::vector<std::shared_ptr<Job>> jobs;
+        Appended appended{};
+    };
+    explicit LongerProject(bool /*has_store*/) {}
+    awaitable<std::string> on(Plan plan) {
+        Board<Job> board{state.jobs};
+        const std::string summary = extend(board, plan);
+        state.jobs = board.jobs;
+        if (plan.jobs != 0) {
+            if constexpr (std::is_same_v<Appended, long>)
+                state.appended = 1;
+            else
+                state.appended = state.jobs.back();
+            co_await this->save();
+        }
+        co_return summary + (state.appended ? ", kept" : ", lost");
+    }
+    State state;
+};
+
+TEST_F(StateGraphs, AnOlderReleaseKeepsTheStatesOwnAppendedFieldInEitherForm) {
+    const auto newer = deploy<LongerProject<long>>();
+    ask(newer, "a", Plan{.jobs = 5}).value();
+    const auto older = deploy<Project<Job>>();
+    EXPECT_EQ(ask(older, "a", Plan{.jobs = 35}).value(), "40 jobs, 39 joined");
+    const auto another = deploy<Project<Job>>();
+    EXPECT_EQ(ask(another, "a", Plan{.jobs = 1}).value(), "41 jobs, 40 joined");
+    EXPECT_EQ(ask(deploy<LongerProject<long>>(), "a", Plan{}).value(), "41 jobs, 40 joined, kept");
+}
+
+TEST_F(StateGraphs, AnOlderReleaseCannotChangeAGraphToWhichAnAppendedFieldPoints) {
+    using Newer = LongerProject<std::shared_ptr<Job>>;
+    const auto newer = deploy<Newer>();
+    ask(newer, "a", Plan{.jobs = 40}).value();
+    const auto older = deploy<Project<Job>>();
+    EXPECT_THAT(ask(older, "a", Plan{.jobs = 1}), FailsWith(Errc::mismatch, HasSubstr("newer release")));
+    EXPECT_EQ(ask(deploy<Newer>(), "a", Plan{}).value(), "40 jobs, 39 joined, kept");
 }
 
 TEST_F(StateGraphs, AfterARollbackTheSettingLetsAnOlderReleaseChangeAGraph) {
