@@ -385,7 +385,7 @@ TEST_P(SiteSql, TheRenameKeepsATypeThatHasRunOnlyInTheNamedSite) {
     load_now(*store, named("accounts", "muster.shapes")).value(); // as `muster entity shapes` does
     load_now(*store, unnamed("cart", "carts")).value();
     put(named("cart", "carts"), "full");
-    for (const char* type : {"muster.lives", "muster.shapes"}) {
+    for (const char* type : {"muster.lives", "muster.shapes", "muster.echoes", "muster.laps"}) {
         put(unnamed("carts", type), "old");
         put(named("carts", type), "new");
     }

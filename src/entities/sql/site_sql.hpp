@@ -29,9 +29,9 @@ inline SiteStatements site_sql(SqlDialect dialect, const StoreScope& scope) {
     // A type of which "default" had nothing may have run in the named data center meanwhile. Its rows there
     // win, unless they were never written: a stopped cluster needs no claim and no floor.
     std::string rename = fmt::format("BEGIN; DELETE FROM muster_entities {} AND version = 0; ", in_site);
-    rename += fmt::format("DELETE FROM muster_entities {} AND (state IS NULL OR type IN ({}, {})) "
+    rename += fmt::format("DELETE FROM muster_entities {} AND (state IS NULL OR substr(type, 1, 7) = {}) "
                           "AND (type, key) IN (SELECT type, key FROM muster_entities {}); ",
-                          in_default, lives, literal("muster.shapes"), in_site);
+                          in_default, literal("muster."), in_site);
     for (const char* const table : {"muster_entities", "muster_reminders", "muster_replies"})
         rename += fmt::format("UPDATE {} SET data_center = {} {}; ", table, site, in_default);
 
