@@ -14,7 +14,8 @@ inline constexpr const char* postgres_divided_tables = R"sql(
 SELECT relname FROM pg_class
 WHERE oid IN (to_regclass('muster_entities'), to_regclass('muster_reminders'), to_regclass('muster_replies'))
     AND CASE relkind WHEN 'p' THEN relname <> 'muster_entities'
-        ELSE EXISTS (SELECT FROM pg_inherits WHERE inhparent = pg_class.oid) END)sql";
+        ELSE EXISTS (SELECT FROM pg_inherits WHERE inhparent = pg_class.oid) END
+ORDER BY relname)sql";
 
 /// If `table` is divided, this replaces it and its parts by the table that `definition` creates. That gets
 /// all rows, the owner and the grants. It fails if two rows have one key, or if a view depends on the table.
