@@ -42,6 +42,7 @@ WaitingSenderPage MemoryTables::list_senders(const Request& request) const {
     const StoreScope& asked = *request.claim.scope;
     const auto& after = std::get<ScanPosition>(request.details);
     WaitingSenderPage page{.scan = {.server = server()}};
+    std::uint64_t keys = 0; // they bound the work too, but only waiting rows count as read, as in a database
     for (auto rows = scopes_.lower_bound({asked.cluster, asked.data_center, after[1]});
          rows != scopes_.end() && rows->first.cluster == asked.cluster &&
          rows->first.data_center == asked.data_center;
@@ -54,8 +55,8 @@ WaitingSenderPage MemoryTables::list_senders(const Request& request) const {
                  send != waiting.end() && is_send_name(send->first);
                  send = waiting.lower_bound(sender_end(send->first)))
                 page.senders.emplace_back(sender_of(send->first));
-            page.scan.rows_read += std::max<std::size_t>(waiting.size(), 1);
-            if (page.scan.rows_read < request.number) continue;
+            page.scan.rows_read += waiting.size();
+            if (std::max(page.scan.rows_read, ++keys) < request.number) continue;
             page.scan.next = scan_cursor({at->first, rows->first.type, asked.data_center, asked.cluster, {}});
             return page;
         }
