@@ -21,7 +21,6 @@ inline SiteStatements site_sql(SqlDialect dialect, const StoreScope& scope) {
     const auto literal = [dialect](std::string_view name) { return name_literal(dialect, name); };
     const std::string cluster = literal(scope.cluster);
     const std::string site = literal(scope.data_center);
-    const std::string lives = literal("muster.lives");
     const std::string in_site = fmt::format("WHERE (cluster, data_center) = ({}, {})", cluster, site);
     const std::string in_default =
         fmt::format("WHERE (cluster, data_center) = ({}, {})", cluster, literal("default"));
@@ -40,7 +39,7 @@ inline SiteStatements site_sql(SqlDialect dialect, const StoreScope& scope) {
         rename + "COMMIT;",
         fmt::format("INSERT INTO muster_entities (cluster, data_center, type, key, fence, version, state) "
                     "VALUES ({0}, {1}, {2}, {3}, {4}, 1, {4}) ON CONFLICT DO NOTHING;",
-                    cluster, site, lives, literal(empty_site_key), no_bytes)};
+                    cluster, site, literal("muster.lives"), literal(empty_site_key), no_bytes)};
 }
 
 } // namespace muster::store
