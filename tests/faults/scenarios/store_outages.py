@@ -70,7 +70,8 @@ def tells_run_once_if_their_commit_lands_without_a_reply_and_their_host_leaves(c
     tallies = Tallies(c)
     for _ in range(5):
         victim = tallies.busiest_host("tally")
-        assert tallies.stop_without_database(victim, "replies") == 0, "the leave has failed"
+        code = tallies.stop_without_database(victim, "replies")
+        assert code != 0, "the leave has dropped the after_commit actions of those turns, and exits with 0"
         tallies.wait_for_commits()
         committed = set(tallies.tells("committed"))
         last = dict(sorted(committed))
@@ -106,3 +107,4 @@ def the_last_host_fails_its_stop_if_postgres_lacks_its_tells(c):
         last.signal(signal.SIGTERM)
         assert last.wait_event("stopped", timeout=130)["code"] != 0, "it has lost tells, and exits with 0"
     last.kill()
+    assert "sharding.tells.uncommitted" in (c.log_dir / f"{last.name}.log").read_text(), "the loss is not logged"

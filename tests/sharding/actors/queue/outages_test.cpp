@@ -23,11 +23,15 @@ protected:
     Actors<Journal> start_on(Node& node) {
         std::size_t index = 0;
         while (kit.world()[index].address != node.snapshot().self().address()) ++index;
+        const auto fault = [this, index](const Store::Call& call) {
+            const bool is_held = holds_key && call.claim.key == key && call.claim.scope->type == "journals";
+            return is_held ? Fault::Unreachable : faults.at(index);
+        };
         const auto client = kit.store().another_client();
-        client->set_hooks(
-            {.fault = [this, index](const Store::Call&) { return faults.at(index); },
-             .schedule = [this](const Store::Call&, Store::Step,
-                                UniqueFunction<void()> step) { kit.world().after(1ms, std::move(step)); }});
+        client->set_hooks({.fault = fault,
+                           .schedule = [this](const Store::Call&, Store::Step, UniqueFunction<void()> step) {
+                               kit.world().after(1ms, std::move(step));
+                           }});
         const DurableActorOptions options{.name = "journals", .count = 12, .store = client};
         return Actors<Journal>::start(node, options, &scripts).value();
     }
@@ -81,10 +85,11 @@ protected:
     const std::shared_ptr<const StoreScope> scope =
         std::make_shared<const StoreScope>(StoreScope{"sim", "default", "journals"});
     std::array<Fault, nodes> faults{};
+    std::string key;        ///< not on node 0
+    bool holds_key = false; ///< only the calls for that key fail
     JournalScripts scripts;
     sim::EntityKit kit{{.nodes = nodes}};
     sim::EntityKit::PerNode<Actors<Journal>> types;
-    std::string key; ///< not on node 0
     std::size_t host = 0;
     int told = 0;
     std::string expected;
@@ -211,6 +216,40 @@ TEST_F(StoreOutage, DropsTheTellsOfACommitIfTheRowProvesNothing) {
                 testing::ElementsAre(testing::HasSubstr("tells=1")));
 }
 
+TEST_F(StoreOutage, DropsTheTellsOfACommitIfTheDatabaseHasGoneBackInTime) {
+    const auto backup = kit.store().back_up_database();
+    kit.advance(20s);
+    holds_key = true;
+    ASSERT_TRUE(sender().tell(key, Append{"unsettled"}));
+    kit.advance(1s);
+    leave(host).value();
+    kit.advance(20s);
+    kit.store().restore_database(*backup);
+    kit.advance(30s); // the hosts take a new generation
+    holds_key = false;
+    EXPECT_EQ(recover(), expected);
+    EXPECT_EQ(total_of(kit, "sharding.tells.uncommitted"), 1);
+}
+
+TEST_F(StoreOutage, LetsNoLaterWriteTakeTheVersionOfAnUnsettledCommit) {
+    const std::uint64_t unsettled = kit.store().row(*scope, key).value().stored.version + 1;
+    faults.at(host) = Fault::Unreachable;
+    tell(1);
+    leave(host).value();
+    expect_no_loss();
+    EXPECT_EQ(kit.store().row(*scope, key).value().stored.version, unsettled + 1);
+}
+
+TEST_F(StoreOutage, FailsALeaveThatDropsWhatALandedCommitHasHeldBack) {
+    scripts.by_text["2 "] = [](Journal& self) { self.entity_context().after_commit([] {}); };
+    faults.at(host) = Fault::TimedOut;
+    tell(3);
+    EXPECT_FALSE(leave(host));
+    EXPECT_THAT(logged_by(kit, "sharding.key.dropped_message"),
+                testing::ElementsAre(testing::HasSubstr("1 tells, publications or actions")));
+    expect_no_loss();
+}
+
 TEST_F(StoreOutage, RunsNoCoroutineTwiceAndFailsTheLeaveInstead) {
     faults.at(host) = Fault::Unreachable;
     ASSERT_TRUE(sender().tell(key, Nap{}));
@@ -223,6 +262,8 @@ TEST_F(StoreOutage, RunsNoCoroutineTwiceAndFailsTheLeaveInstead) {
 TEST_F(StoreOutage, GivesUpACommitThatTheDatabaseRefusesForAMinute) {
     faults.fill(Fault::DiskFull);
     ASSERT_TRUE(sender().tell(key, Append{"refused"}));
+    kit.advance(1s);
+    tell(5); // they are in no commit
     kit.advance(65s);
     EXPECT_EQ(total_of(kit, "sharding.tells.uncommitted"), 1);
     EXPECT_EQ(recover(), expected);
