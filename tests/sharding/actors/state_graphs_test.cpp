@@ -5,6 +5,7 @@
 #include <memory>
 #include <stdexcept>
 #include <string>
+#include <type_traits>
 #include <vector>
 
 namespace muster::test::state_graphs {
@@ -29,7 +30,8 @@ struct ConstJob {
     std::vector<std::shared_ptr<const ConstJob>> needs{};
 };
 
-/// Adds jobs, each of which needs those just before it. The reply is summary_of() the state.
+/// Adds jobs, each of which needs those just before it, or removes the last ones. The reply is summary_of()
+/// the state.
 struct Plan {
     static constexpr auto manifest = "plan";
     using Reply = std::string;
@@ -57,6 +59,7 @@ std::string extend(Board<Item>& board, const Plan& plan) {
         const long id = std::ssize(jobs);
         jobs.push_back(std::make_shared<Item>(Item{id, {jobs.end() - std::min(id, plan.needs), jobs.end()}}));
     }
+    if (plan.jobs < 0) jobs.erase(jobs.end() + plan.jobs, jobs.end());
     if (plan.throws) throw std::runtime_error{"the plan has failed"};
     return summary_of(board);
 }
@@ -84,7 +87,8 @@ struct DurableProject : DurableActor<DurableProject, Plan> {
     std::string on(Plan plan) { return extend(state, plan); }
     Board<const ConstJob> state;
 };
-struct Archive : DurableActor<Archive, Plan> {
+struct Archive : Actor<Archive, Plan> {
+    explicit Archive(bool /*has_store*/) {}
     std::string on(Plan /*plan*/) const { return state.name; }
     result<NamedJob> on_unreadable_state(std::span<const std::byte> bytes) const {
         Board<Job> old;
@@ -132,6 +136,49 @@ TEST_F(StateGraphs, AnOlderReleaseReadsAGraphWithNewerFieldsAndCannotChangeIt) {
     EXPECT_EQ(ask(again, "a", Plan{}).value(), "40 jobs, 39 joined");
 }
 
+/// A later release of Project, whose state has one more field. A turn that adds jobs sets it.
+template <class Appended>
+struct LongerProject : Actor<LongerProject<Appended>, Plan> {
+    struct State {
+        std::vector<std::shared_ptr<Job>> jobs;
+        Appended appended{};
+    };
+    explicit LongerProject(bool /*has_store*/) {}
+    awaitable<std::string> on(Plan plan) {
+        Board<Job> board{state.jobs};
+        const std::string summary = extend(board, plan);
+        state.jobs = board.jobs;
+        if (plan.jobs != 0) {
+            if constexpr (std::is_same_v<Appended, long>)
+                state.appended = 1;
+            else
+                state.appended = state.jobs.back();
+            co_await this->save();
+        }
+        co_return summary + (state.appended ? ", kept" : ", lost");
+    }
+    State state;
+};
+
+TEST_F(StateGraphs, AnOlderReleaseKeepsTheStatesOwnAppendedFieldInEitherForm) {
+    const auto newer = deploy<LongerProject<long>>();
+    ask(newer, "a", Plan{.jobs = 5}).value();
+    const auto older = deploy<Project<Job>>();
+    EXPECT_EQ(ask(older, "a", Plan{.jobs = 35}).value(), "40 jobs, 39 joined");
+    const auto another = deploy<Project<Job>>();
+    EXPECT_EQ(ask(another, "a", Plan{.jobs = 1}).value(), "41 jobs, 40 joined");
+    EXPECT_EQ(ask(deploy<LongerProject<long>>(), "a", Plan{}).value(), "41 jobs, 40 joined, kept");
+}
+
+TEST_F(StateGraphs, AnOlderReleaseCannotChangeAGraphToWhichAnAppendedFieldPoints) {
+    using Newer = LongerProject<std::shared_ptr<Job>>;
+    const auto newer = deploy<Newer>();
+    ask(newer, "a", Plan{.jobs = 40}).value();
+    const auto older = deploy<Project<Job>>();
+    EXPECT_THAT(ask(older, "a", Plan{.jobs = 1}), FailsWith(Errc::mismatch, HasSubstr("newer release")));
+    EXPECT_EQ(ask(deploy<Newer>(), "a", Plan{}).value(), "40 jobs, 39 joined, kept");
+}
+
 TEST_F(StateGraphs, AfterARollbackTheSettingLetsAnOlderReleaseChangeAGraph) {
     const auto newer = deploy<Project<TimedJob>>();
     ask(newer, "a", Plan{.jobs = 40}).value();
@@ -140,6 +187,18 @@ TEST_F(StateGraphs, AfterARollbackTheSettingLetsAnOlderReleaseChangeAGraph) {
     EXPECT_EQ(ask(older, "a", Plan{.jobs = 1}).value(), "41 jobs, 40 joined");
     EXPECT_EQ(total("sharding.state.fields_lost"), 1);
     EXPECT_EQ(ask(deploy<Project<TimedJob>>(), "a", Plan{}).value(), "41 jobs, 40 joined");
+}
+
+TEST_F(StateGraphs, AGraphThatShrinksReturnsToTheTreeFormWithItsLinks) {
+    const auto newer = deploy<Project<TimedJob>>();
+    ask(newer, "a", Plan{.jobs = 40}).value();
+    drops_newer_fields = true;
+    const auto older = deploy<Project<Job>>();
+    ask(older, "a", Plan{.jobs = -35}).value();
+    EXPECT_TRUE(stored().starts_with('\xff'));
+    ask(older, "a", Plan{}).value();
+    EXPECT_THAT(show(), HasSubstr(R"("memoryBytes":)" + std::to_string(stored().size())));
+    EXPECT_EQ(ask(deploy<Project<TimedJob>>(), "a", Plan{}).value(), "5 jobs, 4 joined");
 }
 
 TEST_F(StateGraphs, AStateThatCannotBeWrittenFailsTheTurnThatSavesIt) {
