@@ -23,8 +23,10 @@ std::shared_ptr<detail::LeaveBacklog> LeaveWork::mark_unread() {
         if (end != 0) marks.emplace_back(queue, end);
     }
     return detail::backlog_of("the readers of topics", [marks = std::move(marks)](Instant /*now*/) {
+        const bool has_unread = std::ranges::any_of(
+            marks, [](const auto& mark) { return mark.first->has_unread_before(mark.second); });
         Instant until = detail::LeaveBacklog::finished;
-        for (const auto& [queue, end] : marks) until = std::max(until, queue->awaited_until(end));
+        for (const auto& [queue, end] : marks) until = std::max(until, queue->awaited_until(end, has_unread));
         return until;
     });
 }
@@ -35,6 +37,7 @@ std::shared_ptr<detail::LeaveBacklog> LeaveWork::unsent() {
     return detail::backlog_of("subscribers to make room for this node's publications",
                               [self = shared_from_this()](Instant /*now*/) {
                                   self->unsent_ = self->publisher_->owed_copies();
+                                  self->held_before_ = self->publisher_->held();
                                   return self->unsent_ == 0U ? detail::LeaveBacklog::finished
                                                              : detail::LeaveBacklog::as_long_as_possible;
                               });
@@ -42,11 +45,20 @@ std::shared_ptr<detail::LeaveBacklog> LeaveWork::unsent() {
 
 void LeaveWork::report_losses() const {
     if (!began_) return;
-    report(unsent_ ? *unsent_ : publisher_->owed_copies(),
-           " publications for slow subscribers were not sent in time");
-    std::size_t unread = 0;
-    for (const auto& queue : subscribers_->queues()) unread += queue->left_by_reader(*began_);
-    report(unread, " messages were not read in time; end a subscription when its reader ends");
+    const std::size_t owed = publisher_->owed_copies();
+    const std::size_t later = std::min<std::size_t>(owed, publisher_->held() - held_before_);
+    report(unsent_ ? *unsent_ + later : owed, " publications for slow subscribers were not sent in time");
+
+    std::size_t in_backlogs = 0;
+    std::size_t without_reader = 0;
+    for (const auto& queue : subscribers_->queues()) {
+        const SubscriptionQueue::Unread unread = queue->unread(*began_);
+        (unread.is_backlog ? in_backlogs : without_reader) += unread.messages;
+    }
+    report(in_backlogs, " messages were not read in time; end a subscription when its reader ends");
+    if (without_reader != 0)
+        services_.log(LogLevel::Warning, "sharding.topics.left_unread",
+                      {{"messages", std::to_string(without_reader)}});
 }
 
 void LeaveWork::on_topics_destroyed() const {

@@ -43,6 +43,7 @@ private:
     /// As of the end of the wait. The node's removal later drops those copies, and hides which nodes are
     /// dead.
     std::optional<std::size_t> unsent_;
+    std::uint64_t held_before_ = 0; ///< Publisher::held() at that time
 };
 
 } // namespace muster::topics

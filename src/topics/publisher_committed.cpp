@@ -34,6 +34,7 @@ void Publisher::publish_committed(const KeptMessage& message, std::span<const Un
         const bool has_room = waiting->has_room_for_committed(message.key);
         note_full(node, message.topic(), !has_room);
         if (has_room) {
+            ++held_;
             waiting->push({.message = message, .loop = loop, .is_committed = true});
             if (peer.window.room_for(message.key) != Window::Room::Held) peer.waits_for_window = true;
         } else {
@@ -45,6 +46,11 @@ void Publisher::publish_committed(const KeptMessage& message, std::span<const Un
     }
     lock.unlock();
     send_ready(loop);
+}
+
+std::uint64_t Publisher::held() {
+    const std::scoped_lock lock{mutex_};
+    return held_;
 }
 
 void Publisher::release_committed(const Copy& copy, const UniqueAddress& node, const Peer& peer) {

@@ -31,10 +31,15 @@ public:
         state_ = is_read_over ? State::GaveUp : State::Working;
         away_since_ = now;
     }
+    /// The reader takes a message, and `has_more` others wait behind it.
+    void on_take(bool has_more) noexcept { has_backlog_ = has_more; }
 
     bool has_read() const noexcept { return state_ != State::Unread; }
-    /// Whether its last read has ended with a message.
-    bool is_working() const noexcept { return state_ == State::Working; }
+    /// Whether it was working off a backlog at `since` or later. A reader that had read everything may
+    /// simply have ended.
+    bool has_left_backlog(Instant since) const noexcept {
+        return is_working() && has_backlog_ && expected_until(true) > since;
+    }
     /// Instant::min() unless the reader is away.
     Instant expected_until(bool has_unread) const noexcept {
         if (!is_away()) return Instant::min();
@@ -45,10 +50,12 @@ public:
 private:
     enum class State : std::uint8_t { Unread, Waiting, Working, GaveUp };
 
+    bool is_working() const noexcept { return state_ == State::Working; }
     bool is_away() const noexcept { return state_ == State::Working || state_ == State::GaveUp; }
 
     State state_ = State::Unread;
     Instant away_since_{};
+    bool has_backlog_ = false;
     Duration absence_{}; ///< the longest recent one
 };
 

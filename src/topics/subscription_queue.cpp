@@ -81,7 +81,10 @@ result<Slice> SubscriptionQueue::take() {
         lock.unlock();
         return report_gap(missed);
     }
-    if (!messages_.empty()) return pop();
+    if (!messages_.empty()) {
+        pace_.on_take(messages_.size() > 1);
+        return pop();
+    }
     return is_closed_ ? Error{Errc::closed, subject_, "it, its Topics or its node has ended"}
                       : second_reader();
 }
@@ -126,16 +129,21 @@ bool SubscriptionQueue::has_been_read() {
     return !is_closed_ && pace_.has_read();
 }
 
-Instant SubscriptionQueue::awaited_until(std::uint64_t position) {
+bool SubscriptionQueue::has_unread_before(std::uint64_t position) {
     const std::scoped_lock lock{mutex_};
-    if (is_closed_ || finished_ >= position) return Instant::min();
-    return pace_.expected_until(popped_ < position);
+    return !is_closed_ && pace_.has_read() && popped_ < position;
 }
 
-std::size_t SubscriptionQueue::left_by_reader(Instant since) {
+Instant SubscriptionQueue::awaited_until(std::uint64_t position, bool has_unread) {
     const std::scoped_lock lock{mutex_};
-    const bool has_reader = !is_closed_ && pace_.is_working() && pace_.expected_until(true) > since;
-    return has_reader ? messages_.size() : 0;
+    if (is_closed_ || finished_ >= position) return Instant::min();
+    return pace_.expected_until(has_unread);
+}
+
+SubscriptionQueue::Unread SubscriptionQueue::unread(Instant since) {
+    const std::scoped_lock lock{mutex_};
+    if (is_closed_ || !pace_.has_read()) return {};
+    return {messages_.size(), pace_.has_left_backlog(since)};
 }
 
 void SubscriptionQueue::wake(std::unique_lock<std::mutex>& lock) {

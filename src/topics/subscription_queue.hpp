@@ -34,11 +34,17 @@ public:
     std::uint64_t end_position();
     /// Whether the subscription is open, and has been read at any time.
     bool has_been_read();
+    /// Whether it has been read, and a message before `position` still waits.
+    bool has_unread_before(std::uint64_t position);
     /// Until when to wait for the reader to finish the messages before `position`. It has finished a message
-    /// when it starts its next read. Instant::min() if there is nothing to wait for.
-    Instant awaited_until(std::uint64_t position);
-    /// The waiting messages, if a reader was working on the queue at `since` or later.
-    std::size_t left_by_reader(Instant since);
+    /// when it starts its next read. Instant::min() if there is nothing to wait for. `has_unread` covers all
+    /// queues, because one reader may serve several.
+    Instant awaited_until(std::uint64_t position, bool has_unread);
+    struct Unread {
+        std::size_t messages = 0; ///< 0 if it has never been read
+        bool is_backlog = false;  ///< as ReaderPace::has_left_backlog()
+    };
+    Unread unread(Instant since);
 
     void wait(Timeout timeout, Reader reader) override;
     result<Slice> take() override;

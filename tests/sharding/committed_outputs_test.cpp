@@ -76,7 +76,7 @@ struct Shop : DurableActor<Shop, Announce, AnnounceRebate, Fan, Mark> {
     /// It keeps itself busy.
     void on(Mark mark) {
         ++state;
-        static_cast<void>(actors().tell(key(), mark));
+        actors().tell(key(), mark).value();
     }
     const Topics& topics;
     long state = 0;
@@ -171,7 +171,7 @@ TEST_F(CommittedOutputs, ALeaveThatGivesUpTellsFailsBeforeItsDeadline) {
     EXPECT_LT(leave_time, 10s);
 }
 
-TEST_F(CommittedOutputs, AnEntityThatKeepsTellingItselfNeitherDelaysNorFailsTheLastLeave) {
+TEST_F(CommittedOutputs, TheLastLeaveDoesNotWaitForAnEntityThatKeepsTellingItselfButReportsTheDroppedTell) {
     start(0, 1);
     const auto delay = [this](const MemoryEntityStore::Call&, MemoryEntityStore::Step,
                               UniqueFunction<void()> step) { world().after(5ms, std::move(step)); };
@@ -179,7 +179,8 @@ TEST_F(CommittedOutputs, AnEntityThatKeepsTellingItselfNeitherDelaysNorFailsTheL
     kit->actors<Shop>().tell("a", Mark{}).value();
     kit->advance(1s);
     const result<void> left = leave();
-    EXPECT_TRUE(left) << left.error().message();
+    ASSERT_FALSE(left);
+    EXPECT_THAT(left.error().message(), HasSubstr("after the type had stopped"));
     EXPECT_LT(leave_time, 3s);
 }
 

@@ -43,12 +43,13 @@ protected:
             if (recorders) static_cast<void>(recorders->tell("r", *tick));
         }
     }
-    awaitable<void> read_both(const TopicSubscription<Tick>& others) {
+    awaitable<void> read_both(const TopicSubscription<Tick>& others,
+                              std::chrono::milliseconds call_time = 20ms) {
         while (true) {
             auto both = next_of({}, ticks, others);
             const auto next = co_await std::move(both);
             if (!next || !std::visit([](const result<Tick>& tick) { return tick.has_value(); }, *next)) break;
-            auto pause = loop().sleep_for(20ms);
+            auto pause = loop().sleep_for(call_time);
             if (const result<void> slept = co_await std::move(pause); !slept) break;
             ++handled;
         }
@@ -105,6 +106,15 @@ TEST_F(LeavingReaders, FinishTheBacklogsOfSeveralSubscriptions) {
     EXPECT_EQ(handled, 500);
 }
 
+TEST_F(LeavingReaders, KeepTheBacklogOfOneSubscriptionWhileTheyWorkOnAnother) {
+    const auto others = kit.on(1, topics).subscribe<Tick>("others").value();
+    spawn(read_both(others, 3s));
+    publish(1);
+    publish(3, "others");
+    EXPECT_TRUE(leave());
+    EXPECT_EQ(handled, 4);
+}
+
 TEST_F(LeavingReaders, StillReachEntities) {
     const auto started = kit.on_each_node([this](Node& node) {
         return Actors<Recorder>::start(node, {.name = "recorders", .count = 6}, &recorded).value();
@@ -117,8 +127,8 @@ TEST_F(LeavingReaders, StillReachEntities) {
 }
 
 TEST_F(LeavingReaders, ThatStallFailTheLeaveWithTheNumberOfUnreadMessages) {
-    spawn(read(1h, 1000));
     publish(10);
+    spawn(read(1h, 1000));
     const result<void> left = leave();
     ASSERT_FALSE(left);
     EXPECT_THAT(left.error().message(), testing::HasSubstr("9 messages"));
@@ -137,6 +147,14 @@ TEST_F(LeavingReaders, OneThatHasEndedEarlierNeitherDelaysNorFailsALeave) {
     kit.advance(10s);
     EXPECT_TRUE(leave());
     EXPECT_LT(leave_time, idle_leave_max);
+}
+
+TEST_F(LeavingReaders, OneThatHasJustEndedWithNothingLeftFailsNoLeave) {
+    spawn(read(1ms, 1));
+    publish(1);
+    publish(10);
+    EXPECT_TRUE(leave());
+    EXPECT_EQ(handled, 1);
 }
 
 TEST_F(LeavingReaders, OneThatWasJustCancelledFailsNoLeave) {
