@@ -83,8 +83,9 @@ TEST_F(Sweeping, TheTypesTakeTurnsInAStoreThatListsOneAtATime) {
 }
 
 TEST_F(Sweeping, ALapHurriesWhileItFindsMuchToDelete) {
-    put_journals(5000, std::nullopt);
     start();
+    kit.advance(1s); // until the shards have owners, which the offers need
+    put_journals(5000, std::nullopt);
     EXPECT_TRUE(kit.world().run_until([this] { return total("sharding.rows.pruned") == 5000; }, 10s));
 }
 
