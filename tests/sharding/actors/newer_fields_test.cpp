@@ -225,11 +225,11 @@ TYPED_TEST(NewerFields, AfterAMinuteOnlyTheRefusedTellsAreDropped) {
     EXPECT_EQ(this->look().value(), "???xx");
 }
 
-TYPED_TEST(NewerFields, ARefusedTellDoesNotDelayTheLastHostsLeave) {
+TYPED_TEST(NewerFields, TheLastHostDropsARefusedTellAndItsLeaveSaysSo) {
     this->fill_and_roll_back();
     this->template tell<Add>("pop");
     this->run_for(1s);
-    EXPECT_TRUE(this->leave_all());
+    EXPECT_THAT(this->leave_all(), would_lose_items);
     EXPECT_EQ(this->count_logged("sharding.key.dropped_message"), 1U);
 }
 

@@ -134,6 +134,7 @@ TEST_F(Rollouts, InALargeDatabaseTheFirstWriteWaitsForNoWholeSearch) {
     const auto scope = std::make_shared<const StoreScope>(StoreScope{"test", "default", "probes"});
     for (int key = 0; key < 110'000; ++key) store->load({scope, to_string(key), {}}, [](const auto&) {});
     const auto first = deploy<Account<First>>();
+    ASSERT_TRUE(get(first)); // shards that are created later prefer the newer build
     const auto appended = add_canary<Account<Appended>>();
     EXPECT_EQ(set(first, "500", key_of(first)).value(), "500"); // the search at its start still counts
 
@@ -208,10 +209,12 @@ TEST_F(Rollouts, RunningHostsLearnTheShapeThatWasNamedOnAnother) {
 
 TEST_F(Rollouts, OnlyAnUnusedShapeIsForgottenAndNoHostBringsItBack) {
     record({shape_of<Swapped>()});
-    const auto appended = deploy<Account<Appended>>();
-    ASSERT_TRUE(set(appended, "ada"));
+    const auto newer = deploy<Account<Appended>>();
+    ASSERT_TRUE(set(newer, "ada"));
+    const auto older = deploy<Account<First>>();
+    ASSERT_TRUE(set(older, "500", "b"));
+    const auto appended = add_canary<Account<Appended>>();
     const auto first = add_canary<Account<First>>();
-    ASSERT_TRUE(set(first, "500", key_of(first)));
     EXPECT_THAT(forget(tag_of<Appended>()), FailsWith(Errc::invalid_argument, HasSubstr("still have")));
     EXPECT_THAT(forget(tag_of<First>()), FailsWith(Errc::invalid_argument, HasSubstr("runs this shape")));
     for (const char* bad : {"", "0", "12x", "77"})

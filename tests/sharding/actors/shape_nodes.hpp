@@ -58,6 +58,7 @@ struct AppendedAnew {
 struct Swapped {
     long cents = 100;
     long limit = 9000;
+    std::vector<OldLine> lines{}; ///< without them it would count as an older build, which gets no shards
     void set(const std::string& text) { cents = std::stol(text); }
     std::string text() const { return to_string(cents); }
 };
