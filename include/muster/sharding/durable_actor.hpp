@@ -31,16 +31,16 @@ const std::string& shape_of_send() {
 ///
 /// A plain on() does not wait for the commit of the turn before it. A commit is repeated while the database
 /// is away. Asks then fail at their deadline, and tells wait until the key is busy. If the shard moves
-/// meanwhile, the next host runs the tells again once it has proved their commit absent. It does not run that
-/// of a coroutine again, and what the turns have held back is lost if the commit has landed.
+/// meanwhile, the next host runs the tells again once it has proved their commit absent. What the turns have
+/// held back is lost if the commit has landed.
 ///
 /// If the database refuses a commit, the asks of all its turns fail, and the entity starts again from the
 /// store. A commit with tells is first repeated for a minute. Lost tells are logged, and fail a stop during
 /// which they are lost.
 ///
-/// So after a fault, a plain on() may be called twice for a tell, and for a send that has already taken
-/// effect. Only one call commits, so keep other effects in EntityContext::after_commit(). Timers are not
-/// undone.
+/// So after a fault, on() may be called twice for a tell. A plain on() may also be called for a send that has
+/// already taken effect. Only one call commits, so keep other effects in EntityContext::after_commit(), and
+/// give the asks that a coroutine awaits an idempotency key. Timers are not undone.
 ///
 ///     struct Account : muster::DurableActor<Account, Pay, Credit> {
 ///         long state = 100;

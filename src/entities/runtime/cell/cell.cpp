@@ -360,6 +360,7 @@ void Cell::run_coroutine(const detail::ActorHandler& handler, const Incoming& me
             note_handled(origin, outcome.failure.has_value(), outcome.refusal.has_value());
         };
     if (saving_) saving_->begin_turn(turn);
+    if (turn.transaction && turn.is_from_sender && !turn.has_asker()) turn.tell = message.keep();
     auto job = [&]() -> boost::asio::awaitable<void> {
         try {
             return handler.start(*actor(), payload_of(message.payload), turn);

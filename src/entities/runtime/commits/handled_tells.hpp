@@ -18,19 +18,17 @@ public:
     ~HandledTells() { release_memory(); }
 
     /// The tell of a turn that has succeeded, at the end of that turn.
-    void add(const Call& call, LoopMemory& memory);
-    std::size_t size() const noexcept { return letters_.size() + coroutines_; }
+    void add(Call& call, LoopMemory& memory);
+    std::size_t size() const noexcept { return letters_.size(); }
     /// They have as many bytes as make a key busy.
     bool is_full() const noexcept { return bytes_ >= limits::busy_bytes; }
-    /// Removes those that may run again, oldest first. The tell of a coroutine stays, because what that has
-    /// awaited is not undone.
-    std::vector<EntityLetter> take_repeatable();
+    /// Oldest first.
+    std::vector<EntityLetter> take_all();
 
 private:
     void release_memory() noexcept;
 
     std::vector<EntityLetter> letters_;
-    std::size_t coroutines_ = 0;
     std::size_t bytes_ = 0;
     LoopMemory* memory_ = nullptr;
 };

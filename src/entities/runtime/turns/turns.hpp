@@ -37,6 +37,7 @@ public:
     std::exception_ptr thrown;
     std::optional<Timed> timed;
     TurnTiming timing;
+    std::optional<EntityLetter> tell; ///< of a transaction, since message() does not outlast a suspension
     detail::StateAccess access = detail::StateAccess::MayChange;
     bool is_from_sender = false;
     bool is_overdue = false; ///< and reported

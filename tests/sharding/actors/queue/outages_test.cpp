@@ -250,13 +250,13 @@ TEST_F(StoreOutage, FailsALeaveThatDropsWhatALandedCommitHasHeldBack) {
     expect_no_loss();
 }
 
-TEST_F(StoreOutage, RunsNoCoroutineTwiceAndFailsTheLeaveInstead) {
-    faults.at(host) = Fault::Unreachable;
+TEST_P(StoreOutageOfEachKind, LosesAndRepeatsNoTellOfACoroutine) {
+    faults.at(host) = GetParam();
     ASSERT_TRUE(sender().tell(key, Nap{}));
     tell(15);
-    EXPECT_FALSE(leave(host));
-    EXPECT_EQ(recover(), expected);
-    EXPECT_EQ(total_of(kit, "sharding.tells.rerun"), 0);
+    EXPECT_TRUE(leave(host));
+    expect_no_loss();
+    EXPECT_EQ(total_of(kit, "sharding.tells.rerun"), GetParam() == Fault::TimedOut ? 0 : 1);
 }
 
 TEST_F(StoreOutage, GivesUpACommitThatTheDatabaseRefusesForAMinute) {
