@@ -362,7 +362,7 @@ TEST_P(SiteSql, TheRenameMovesEveryKindOfRow) {
     EXPECT_EQ(rows_in(default_in_hex), "0");
     EXPECT_EQ(rows_in("6575"), rows);
     EXPECT_EQ(entity_row(*store, owner(6)), "v1:rich shape 7, 1 sends, archive");
-    EXPECT_EQ(row_counts(*store), "1 reminders, 1 sends of 1 bytes, 1 replies");
+    EXPECT_EQ(row_counts(*store), "1 reminders, 1 sends of 1 bytes, 2 replies");
     EXPECT_THAT(archived_replies(*store, {"old"}), testing::HasSubstr("old"));
     EXPECT_EQ(state_of(*store, named("accounts", "muster.lives")), "1:life");
     EXPECT_EQ(state_of(*store, named("accounts", "muster.shapes")), "1:shapes");
