@@ -38,46 +38,72 @@ struct SplitValue {
     std::string_view rest{};
 };
 
-/// The signs of unknown fields in one value. They do not depend on the order of a hash table.
-class FieldSigns {
-public:
-    FieldSigns(const Shape& shape, const Shape::Node& node, std::string_view bytes) {
-        add(shape, node, bytes, 0);
+using NodeSet = std::set<const Shape::Node*>;
+
+/// The signs of unknown fields in one state. They do not depend on the order of a hash table.
+struct FieldSigns {
+    FieldSigns(const Shape& shape, std::string_view bytes) {
+        add(shape, shape.root(), without_marker(shape, bytes), 0);
     }
 
-    /// Whether the value has fields that `own`, the reader's encoding of it, lacks.
-    bool exceed(const FieldSigns& own) const {
-        return has_longer_struct_ || std::ranges::any_of(opaque_, [&own](const auto& one) {
-                   const auto theirs = own.opaque_.find(one.first);
-                   return theirs == own.opaque_.end() || one.second > theirs->second;
-               });
-    }
-
-private:
     void add(const Shape& shape, const Shape::Node& node, std::string_view bytes, std::size_t depth) {
-        if (bytes.empty() || has_longer_struct_ || cannot_gain_fields(shape, node)) return;
+        if (bytes.empty() || cannot_gain_fields(shape, node)) return;
         const auto split = depth < Shape::depth_max ? SplitValue::of(shape, node, bytes) : std::nullopt;
         if (!split || node.kind == Shape::Kind::Class) {
-            auto& [version, size] = opaque_[&node];
+            auto& [version, size] = opaque[&node];
             version = std::max(version, split ? split->version : 0);
             size += bytes.size();
             return;
         }
-        has_longer_struct_ = node.kind == Shape::Kind::Struct && !split->rest.empty();
+        if (node.kind == Shape::Kind::Struct && !split->rest.empty()) longer_structs.insert(&node);
         for (const ValuePart& part : split->parts)
             add(shape, shape[node.parts[part.index]], part.bytes, depth + 1);
     }
 
-    bool has_longer_struct_ = false;
+    NodeSet longer_structs;
     /// The highest version and the total bytes of the values into which the shape does not look, such as
     /// those of a class. A higher version has unknown fields, and so have more bytes of the same version.
-    std::map<const Shape::Node*, std::pair<std::uint32_t, std::size_t>> opaque_;
+    std::map<const Shape::Node*, std::pair<std::uint32_t, std::size_t>> opaque;
 };
 
-bool holds_unknown_fields(const Shape& shape, const Shape::Node& node, std::string_view stored,
-                          std::string_view own) {
-    return stored != own && FieldSigns{shape, node, stored}.exceed(FieldSigns{shape, node, own});
-}
+/// The types of which a stored state has values with unknown fields.
+class GrownTypes {
+public:
+    GrownTypes(const Shape& shape, std::string_view stored, std::string_view own)
+        : shape_(shape), stored_(shape, stored), grown_(stored_.longer_structs) {
+        FieldSigns ours{shape, own};
+        for (const auto& [node, extent] : stored_.opaque) {
+            if (extent <= ours.opaque[node]) continue;
+            grown_.insert(node);
+            has_grown_class_ = has_grown_class_ || node->kind == Shape::Kind::Class;
+        }
+    }
+
+    /// Whether a value of that type can hold one of them.
+    bool occur_in(const Shape::Node& type) const {
+        NodeSet seen{&type};
+        for (std::vector<const Shape::Node*> open{&type}; !open.empty();) {
+            const Shape::Node* const node = open.back();
+            open.pop_back();
+            if (may_have_grown(*node)) return true;
+            for (const Shape::Part& part : node->parts)
+                if (seen.insert(&shape_[part]).second) open.push_back(&shape_[part]);
+        }
+        return false;
+    }
+
+private:
+    /// A shape does not name its classes, so one without a stored value may be one that has grown.
+    bool may_have_grown(const Shape::Node& node) const {
+        return grown_.contains(&node) ||
+               (has_grown_class_ && node.kind == Shape::Kind::Class && !stored_.opaque.contains(&node));
+    }
+
+    const Shape& shape_;
+    const FieldSigns stored_;
+    NodeSet grown_;
+    bool has_grown_class_ = false;
+};
 
 /// Nothing unless the state has fields.
 std::optional<SplitValue> split_state(const Shape& shape, std::string_view bytes) {
@@ -123,14 +149,11 @@ std::optional<UnknownFields> UnknownFields::find(const Shape& reader, std::strin
     if (theirs && ours && have_same_front(root, *theirs, *ours)) {
         found.trailing_ = theirs->rest.substr(ours->rest.size());
         found.version_ = theirs->version;
-        for (std::size_t i = 0; i < ours->parts.size(); ++i) {
-            const std::string_view known = ours->parts[i].bytes;
-            const std::string_view whole = theirs->parts[i].bytes;
-            if (holds_unknown_fields(reader, reader[root.parts[i]], whole, known))
-                found.holders_.push_back({i, std::string{known}, std::string{whole}});
-        }
-    } else if (holds_unknown_fields(reader, root, without_marker(reader, stored),
-                                    without_marker(reader, own))) {
+        for (std::size_t i = 0; i < ours->parts.size(); ++i)
+            if (grown.occur_in(reader[root.parts[i]]))
+                found.holders_.push_back(
+                    {i, std::string{ours->parts[i].bytes}, std::string{theirs->parts[i].bytes}});
+    } else if (grown.occur_in(root)) {
         found.holders_.push_back({std::nullopt, std::string{own}, std::string{stored}});
     }
     if (found.holders_.empty() && found.trailing_.empty()) return std::nullopt;
