@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <map>
+#include <set>
 
 namespace muster::wire {
 namespace {
@@ -145,6 +146,7 @@ std::optional<UnknownFields> UnknownFields::find(const Shape& reader, std::strin
     const Shape::Node& root = reader.root();
     const auto theirs = split_state(reader, stored);
     const auto ours = split_state(reader, own);
+    const GrownTypes grown{reader, stored, own};
     UnknownFields found;
     if (theirs && ours && have_same_front(root, *theirs, *ours)) {
         found.trailing_ = theirs->rest.substr(ours->rest.size());

@@ -6,7 +6,8 @@
 /// - A field of the state keeps the unknown fields inside it while its known bytes stay the same.
 ///
 /// Nothing follows an element through a change, because bytes do not tell a changed element from a replaced
-/// or a copied one.
+/// or a copied one. For the same reason a field counts by its type: an empty list could get the copy of an
+/// element without its unknown fields.
 #include "shape.hpp"
 #include <optional>
 
@@ -34,7 +35,7 @@ public:
     bool are_trailing() const noexcept { return holders_.empty(); }
 
 private:
-    /// A field of the state with unknown fields inside it.
+    /// A field of the state whose type has unknown fields inside it.
     struct Holder {
         std::optional<std::size_t> field; ///< absent: the whole state, which cannot be taken apart
         std::string own;

@@ -176,13 +176,24 @@ TEST(UnknownFields, EveryChangeOfAFieldThatHoldsSomeIsNamed) {
     EXPECT_EQ(lost_by([](Old& old) { old.pair[0].count = 9; }), "state.pair");
 }
 
-TEST(UnknownFields, AContainerThatHoldsNoneMayChange) {
-    const auto merged = changed_by<Depot<OldLine>>(new_depot(), [](auto& old) { old.done.push_back({9}); });
-    const auto depot = value_of<Depot<NewLine>>(merged.bytes);
+TEST(UnknownFields, ACopyIntoAnEmptyContainerIsNamed) {
+    const auto copy = [](auto& old) { old.done.push_back(old.open.front()); };
+    EXPECT_EQ(changed_by<Depot<OldLine>>(new_depot(), copy).lost_in, "state.done");
+
+    Depot<Item<1>> of_classes{};
+    of_classes.open.emplace_back();
+    EXPECT_EQ(changed_by<Depot<Item<0>>>(of_classes, copy).lost_in, "state.done");
+}
+
+TEST(UnknownFields, AContainerOfAnotherStructMayChange) {
+    struct Tag {
+        long number = 0;
+    };
+    using Old = std::pair<std::vector<Tag>, std::vector<OldLine>>;
+    const std::pair<std::vector<Tag>, std::vector<NewLine>> state{{}, {{2, "kept"}}};
+    const auto merged = changed_by<Old>(state, [](Old& old) { old.first.push_back({9}); });
     EXPECT_EQ(merged.lost_in, "");
-    EXPECT_EQ(depot.done, (std::vector<NewLine>{{9, ""}}));
-    EXPECT_EQ(depot.open, new_depot().open);
-    EXPECT_EQ(depot.by_key, new_depot().by_key);
+    EXPECT_EQ(merged.bytes, bytes_of(std::pair{std::vector<Tag>{{9}}, state.second}));
 }
 
 TEST(UnknownFields, TheElementsOfATupleAreTheFieldsOfSuchAState) {

@@ -2,7 +2,6 @@
 #include "rollout_drill.hpp"
 
 #include <algorithm>
-#include <map>
 #include <muster/sharding/durable_actor.hpp>
 
 namespace muster::sim::drills {
@@ -40,13 +39,13 @@ struct OldCart : DurableActor<OldCart, OldCartEdit> {
         if (edit.step == CartStep::Remove) state.open.pop_back();
         if (edit.step == CartStep::Reverse) std::ranges::reverse(state.open);
         if (edit.step == CartStep::Change) state.open.front().id += edit.id;
-        if (edit.step == CartStep::Ship) state.shipped[edit.id] = {edit.id};
+        if (edit.step == CartStep::Ship) state.shipped.push_back(edit.id);
         return 0;
     }
 
     struct State {
         std::vector<OldCartLine> open;
-        std::map<std::uint64_t, OldCartLine> shipped;
+        std::vector<std::uint64_t> shipped;
     } state;
 };
 
@@ -55,13 +54,12 @@ struct NewCart : DurableActor<NewCart, NewCartEdit> {
         state.open.push_back({edit.id, edit.discount});
         std::uint64_t sum = 0;
         for (const NewCartLine& line : state.open) sum += line.id * line.discount;
-        for (const auto& [id, line] : state.shipped) sum += id * line.discount;
         return sum;
     }
 
     struct State {
         std::vector<NewCartLine> open;
-        std::map<std::uint64_t, NewCartLine> shipped;
+        std::vector<std::uint64_t> shipped;
     } state;
 };
 
