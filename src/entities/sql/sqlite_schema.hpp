@@ -48,7 +48,7 @@ CREATE INDEX muster_reminders_due ON muster_reminders (cluster, data_center, typ
 CREATE INDEX muster_reminders_of_key ON muster_reminders (key, type, data_center, cluster, due);
 )sql";
 
-// Additions to schema 1. The schema keeps its version, or 0.14.0 would refuse it.
+// Additions to schema 1. The schema keeps its version, or 0.15.0 would refuse it.
 inline constexpr const char* sqlite_shape_columns = R"sql(
 ALTER TABLE muster_entities ADD COLUMN shape INTEGER;
 ALTER TABLE muster_entities ADD COLUMN shape_version INTEGER;
