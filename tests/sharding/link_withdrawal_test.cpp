@@ -103,6 +103,22 @@ TEST(ShardSuggestions, AreDeclinedIfTheOwnerKnowsThatTheTargetShunsTheShard) {
     EXPECT_EQ(world.moves, moves);
 }
 
+TEST(ShardSuggestions, AreDeclinedIfTheTargetHasAnOlderBuild) {
+    sharding::test::ProtocolWorld world{1, 30};
+    for (const std::int32_t age : {1, 2}) world.join(true, age);
+    world.nested_fields = 1;
+    world.join(true, 3);
+    world.run_for(5s);
+    auto& newer = *world.nodes[2];
+    ASSERT_FALSE(newer.running.empty());
+    const std::size_t moves = world.moves;
+
+    const sharding::ShardAt move{*newer.running.begin(), sharding::id_of(world.nodes[1]->address)};
+    world.nodes[0]->inject(newer, sharding::Suggest{{move}});
+    world.run_for(1s);
+    EXPECT_EQ(world.moves, moves);
+}
+
 class BrokenLinkOfAHost : public TallyCluster {
 protected:
     static constexpr std::string_view withdrawal_code = "sharding.host.link_broken";

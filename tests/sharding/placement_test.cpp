@@ -340,6 +340,15 @@ NodeId add_newer_build(Fleet& fleet) {
     return node;
 }
 
+TEST(MixedBuilds, AHigherAppVersionWithFewerNestedFieldsIsNotOlder) {
+    Fleet fleet{ShardPlacement::Balanced, 60, 3};
+    for (Placement::Host& host : fleet.hosts) host.nested_fields = 1;
+    const NodeId leaver = Fleet::id(fleet.hosts.front());
+    const NodeId updated = fleet.add("99.0.0");
+    EXPECT_FALSE(fleet.settle().empty());
+    EXPECT_GT(std::ranges::count(fleet.leave(leaver), updated, &ShardAt::node), 0);
+}
+
 TEST(MixedBuilds, NoShardReturnsToAnOlderBuildDuringAnUpdateInAnyOrder) {
     for (std::uint64_t seed = 0; seed < 90; ++seed) {
         SCOPED_TRACE(seed);

@@ -32,9 +32,12 @@ struct QueueState {
     std::string notes;
     EncodingProbe probe;
 
+    static inline long pops = 0; ///< also those that were undone
+
     /// "pop", "push", or a note.
     std::string change(const std::string& how) {
         if (how == "pop") {
+            ++pops;
             items.pop_front();
         } else if (how == "push") {
             ++pushed;
@@ -73,6 +76,11 @@ struct LookLater {
     using Reply = std::string;
     static constexpr auto manifest = "look later";
 };
+struct SlowLook {
+    static constexpr auto manifest = "slow look";
+    static constexpr bool interleaves = true;
+    static inline long turns = 0;
+};
 
 // Add is a plain turn, Do a coroutine, and Later a read.
 template <class Item>
@@ -90,7 +98,8 @@ struct DurableQueue : DurableActor<DurableQueue<Item>, Add, Do, Later, Remind, S
     QueueState<Item> state;
 };
 template <class Item>
-struct PlainQueue : Actor<PlainQueue<Item>, Add, Do, DoBeside, Later, LookLater, Remind, SaveThenPop> {
+struct PlainQueue
+    : Actor<PlainQueue<Item>, Add, Do, DoBeside, Later, LookLater, Remind, SaveThenPop, SlowLook> {
     std::string on(const Add& add) { return state.change(add.text); }
     awaitable<std::string> on(Do change) {
         co_await ActorBase::sleep(10ms);
@@ -99,6 +108,11 @@ struct PlainQueue : Actor<PlainQueue<Item>, Add, Do, DoBeside, Later, LookLater,
     awaitable<std::string> on(DoBeside change) { return on(with<Do>(change.text)); }
     std::string on(Later /*message*/) const { return state.text(); }
     void on(LookLater /*message*/, ReplyTo<std::string> asker) const { asker.reply(state.text()); }
+    awaitable<void> on(SlowLook /*message*/) const {
+        ++SlowLook::turns;
+        auto& self = const_cast<PlainQueue&>(*this);
+        co_await self.sleep(1s);
+    }
     awaitable<std::string> on(Remind change) {
         auto reminding = this->remind("change", with<Add>(change.text), 1s);
         co_await std::move(reminding);
@@ -217,11 +231,13 @@ TYPED_TEST(NewerFields, ARefusedTellOfACoroutineRunsOnAHostThatMayDropThem) {
 
 TYPED_TEST(NewerFields, AfterAMinuteOnlyTheRefusedTellsAreDropped) {
     this->fill_and_roll_back();
+    QueueState<OldItem>::pops = 0;
     for (int i = 0; i < 20; ++i) this->template tell<Add>(i % 10 == 5 ? "x" : "pop");
     this->run_for(59s);
     EXPECT_EQ(this->total("sharding.key.dropped_message"), 0);
     this->run_for(2s);
     EXPECT_EQ(this->total("sharding.key.dropped_message"), 18);
+    EXPECT_EQ(QueueState<OldItem>::pops, 18);
     EXPECT_EQ(this->look().value(), "???xx");
 }
 
@@ -311,6 +327,16 @@ TEST_F(PlainNewerFields, InterleavingTellsThatAreUndoneTogetherAllWait) {
     deploy<New>();
     run_for(1s);
     EXPECT_EQ(look().value(), "23xy");
+}
+
+TEST_F(PlainNewerFields, AReadThatIsSuspendedDuringARefusalRunsOnce) {
+    fill_and_roll_back();
+    SlowLook::turns = 0;
+    proxy->tell("a", SlowLook{}).value();
+    run_for(100ms);
+    EXPECT_THAT(change("pop"), would_lose_items);
+    run_for(70s);
+    EXPECT_EQ(SlowLook::turns, 1);
 }
 
 TEST_F(PlainNewerFields, ATellThatHasSavedAPartOfItsTurnDoesNotRunAgain) {

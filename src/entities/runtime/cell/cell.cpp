@@ -241,6 +241,7 @@ bool Cell::step() {
 bool Cell::run_next_message() {
     if (life_.takes_stored_messages() && pending_)
         for (const EntityLetter& wake : pending_->backlog.take_wakes()) take_wake(Incoming::of(wake));
+    if (pending_ && pending_->give_up_refused_tell()) return true;
     const bool may_take_letter = has_letters() && !pending_->hold_behind_refused_tell();
     is_letter_next_ = is_letter_next_ && may_take_letter;
     if (life_.takes_stored_messages() && !exclusive_ && !is_letter_next_) {
@@ -307,7 +308,8 @@ void Cell::run_handler(const detail::ActorHandler& handler, Incoming& message, O
                        TurnCompletion completion) {
     const std::string_view idempotency_key = take_idempotency_key(message.chain);
     if (!idempotency_key.empty() && saving().answers_repetition(message, idempotency_key)) return;
-    if (state_.can_refuse() && origin == Origin::Sender && !message.ask && !message.asker) [[unlikely]]
+    if (state_.can_refuse() && origin == Origin::Sender && !message.ask && !message.asker &&
+        (handler.access != detail::StateAccess::Reads || state_.is_refused())) [[unlikely]]
         completion = keep_if_refused(handler, message);
     if (handler.is_coroutine) return run_coroutine(handler, message, origin, std::move(completion));
 
@@ -420,12 +422,14 @@ TurnCompletion Cell::keep_if_refused(const detail::ActorHandler& handler, const 
     EntityLetter letter = tell.keep();
     letter.handler = context().index_of(handler);
     letter.queued_at = std::min(tell.queued_at, loop().now());
-    return [this, letter = std::move(letter), before = state_.verdicts()](const TurnOutcome&) mutable {
-        const std::optional<Error> why = state_.refusal_since(before);
-        if (!why) return;
-        restarts_ = 0; // the tell has a pause of its own, and those behind it must not each add another
-        pending().keep_refused_tell(std::move(letter), *why);
-    };
+    const bool is_cause = !handler.is_coroutine && turns_ == 0 && !state_.is_refused();
+    return
+        [this, is_cause, letter = std::move(letter), before = state_.verdicts()](const TurnOutcome&) mutable {
+            const std::optional<Error> why = state_.refusal_since(before);
+            if (!why) return;
+            restarts_ = 0; // the tell has a pause of its own, and those behind it must not each add another
+            pending().keep_refused_tell(std::move(letter), *why, is_cause);
+        };
 }
 
 /// `message` has the asker, whom a ReplyTo may have taken from `call`.

@@ -181,15 +181,22 @@ bool PendingWork::may_tell_wait(Instant until) const {
            key_.life().shard != LifeCycle::ShardState::Closes;
 }
 
-void PendingWork::keep_refused_tell(EntityLetter tell, const Error& why) {
+void PendingWork::keep_refused_tell(EntityLetter tell, const Error& why, bool is_cause) {
     const Instant until = tell.queued_at + failing_start_wait_max;
     if (!may_tell_wait(until)) return host_.context().drop(key_.key(), tell, why);
-    refused_ = std::make_unique<RefusedTell>(RefusedTell{why, until});
+    refused_ = std::make_unique<RefusedTell>(RefusedTell{why, until, is_cause});
     backlog.put_back(std::move(tell));
 }
 
+bool PendingWork::give_up_refused_tell() {
+    if (!refused_ || may_tell_wait(refused_->waits_until)) return false;
+    const std::unique_ptr<RefusedTell> refused = std::move(refused_);
+    if (refused->is_cause && backlog.first() && backlog.first()->position == 0)
+        host_.context().drop(key_.key(), backlog.take(*backlog.first()), refused->why);
+    return true;
+}
+
 bool PendingWork::hold_behind_refused_tell() {
-    if (refused_ && !may_tell_wait(refused_->waits_until)) refused_.reset();
     if (!refused_) return false;
     // Nothing else tells the key that its loop has become full.
     key_.drive_at(std::min(refused_->waits_until, host_.loop().now() + start_back_off.longest));

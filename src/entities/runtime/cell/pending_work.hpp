@@ -44,8 +44,10 @@ public:
     void drop_after_failed_start(const Error& why, TellsWait wait);
 
     /// For a tell whose turn would have lost a newer build's fields. As after a failed start, it waits for a
-    /// while, in which its shard may move to that build. Then it runs once more, or is dropped.
-    void keep_refused_tell(EntityLetter tell, const Error& why);
+    /// while, in which its shard may move to that build. `is_cause`: no other turn has overlapped its own.
+    void keep_refused_tell(EntityLetter tell, const Error& why, bool is_cause);
+    /// Whether that wait has just ended. The cause is then dropped, and any other tell runs once more.
+    bool give_up_refused_tell();
     /// Whether such a tell waits. No letter may pass it, so this fails the waiting asks.
     bool hold_behind_refused_tell();
 
@@ -74,6 +76,7 @@ private:
     struct RefusedTell {
         Error why;
         Instant waits_until;
+        bool is_cause;
     };
 
     bool admits_interleaver();

@@ -22,6 +22,15 @@ void Host::on(NodeId from, Offer offer) {
     arrivals_.on(from, std::move(offer), routed);
 }
 
+/// As MovePlan judges it. An advisor of 0.15.0 does not know that rule.
+bool Host::has_older_build(NodeId participant) const {
+    const Standing* const standing = standings_.of(participant);
+    if (standing == nullptr || standing->nested_fields.count >= settings_.nested_fields) return false;
+    const auto own = roster_.entries().find(roster_.self());
+    return own == roster_.entries().end() ||
+           roster_.participant(participant)->member.app_version() <= own->second.member.app_version();
+}
+
 void Host::on(NodeId from, const Suggest& suggest) {
     for (const auto& [shard, target] : suggest.moves) {
         if (departures_.target(shard) == target) continue;
@@ -29,10 +38,8 @@ void Host::on(NodeId from, const Suggest& suggest) {
         // An advisor behind a broken link lacks the target's standing. The target would pass the shard back.
         const Standing* const standing = standings_.of(target);
         const bool is_shunned = standing != nullptr && std::ranges::binary_search(standing->shunned, shard);
-        // An advisor of 0.15.0 does not know which build is older.
-        const bool is_older = standing != nullptr && standing->nested_fields.count < settings_.nested_fields;
-        if (is_free && !is_shunned && !is_older && !homeless_.contains(shard) && target != roster_.self() &&
-            roster_.participant(target))
+        if (is_free && !is_shunned && !homeless_.contains(shard) && target != roster_.self() &&
+            roster_.participant(target) && !has_older_build(target))
             departures_.start(shard, target, from);
         else
             roster_.send(from, Decline{shard});

@@ -44,6 +44,7 @@ public:
     bool has_passed_on() const noexcept { return has_passed_on_; }
 
 private:
+    bool has_older_build(NodeId participant) const;
     struct Farewell {
         std::uint64_t commits = 0;
         std::map<NodeId, std::uint64_t> hails;

@@ -2,6 +2,7 @@
 #include "move_plan.hpp"
 
 #include <algorithm>
+#include <tuple>
 
 namespace muster::sharding {
 namespace {
@@ -31,12 +32,17 @@ MovePlan::MovePlan(ShardPlacement policy, std::span<const Placement::Host> hosts
     : policy_(policy), shards_(shards), owners_(shards.size()), is_fixed_(shards.size()) {
     seats_.reserve(hosts.size());
     for (const Placement::Host& host : hosts) seats_.push_back({id_of(host.member.unique_address()), &host});
+    const Placement::Host* latest = nullptr;
     for (const Placement::Host& host : hosts) {
         if (host.health == Placement::Health::Leaving) continue;
+        if (!latest || std::tie(host.member.app_version(), host.nested_fields) >
+                           std::tie(latest->member.app_version(), latest->nested_fields))
+            latest = &host;
         weights_ += host.weight;
         oldest_build_ = std::min(oldest_build_, host.nested_fields);
         newest_build_ = std::max(newest_build_, host.nested_fields);
     }
+    if (latest && latest->nested_fields < newest_build_) newest_build_ = oldest_build_;
     std::ranges::sort(seats_, {}, &Seat::id);
     for (std::size_t shard = 0; shard < shards.size(); ++shard) {
         const Placement::Position& position = shards[shard];

@@ -3,7 +3,8 @@
 /// MovePlan: the rules of health and pace that all placements share, during one Placement::advise().
 ///
 /// An older build refuses the turns that would lose a newer build's fields. So no shard moves to an older
-/// build for a better placement, and one that must move prefers the newest.
+/// build for a better placement, and one that must move prefers the newest. A release may
+/// also have fewer nested fields than the one before it, so a higher app_version never counts as older.
 #include "placement.hpp"
 #include <limits>
 
@@ -15,7 +16,8 @@ public:
         /// Whether the host is healthy and does not shun the shard.
         bool welcomes(Shard shard) const noexcept;
         bool has_older_build_than(const Seat& other) const noexcept {
-            return host->nested_fields < other.host->nested_fields;
+            return host->nested_fields < other.host->nested_fields &&
+                   host->member.app_version() <= other.host->member.app_version();
         }
 
         NodeId id{};
