@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Topics::subscribe<Message>(topic, handler), in each of its forms.
 #include "topic_fixture.hpp"
+#include <gmock/gmock.h>
 #include <muster/net/runtime.hpp>
 
 namespace muster::test::typed_handlers {

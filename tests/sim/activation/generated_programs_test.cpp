@@ -48,7 +48,8 @@ struct Stage {
     int faults = 0; ///< that have fired
 
     bool fires(int& countdown) {
-        const bool is_now = countdown > 0 && --countdown == 0;
+        const bool is_now = countdown == 1;
+        if (countdown > 0) --countdown;
         faults += is_now ? 1 : 0;
         return is_now;
     }
