@@ -107,7 +107,8 @@ void Generation::begin_watch() {
 void Generation::compare(std::uint64_t theirs, Instant now) noexcept {
     // After a freeze their number may be old.
     if (is_outranked_ || theirs == 0 || now >= watched_at_ + life_beat_interval) return;
-    if (theirs == number_) watched_at_ = now;
+    // After a failed refresh() an idle host must read again, or it would never prune.
+    if (theirs == number_ && known_ != 0) watched_at_ = now;
     if (theirs > number_) watched_at_ = now - life_beat_interval;
 }
 

@@ -110,6 +110,24 @@ TEST_F(SweepingOnThreeNodes, AKeyThatWasJustErasedWaitsForNoLap) {
     EXPECT_EQ(total("sharding.rows.pruned"), 26);
 }
 
+TEST_F(SweepingOnThreeNodes, AHostThatStartsNoEntityAfterAFailedReadOfTheGenerationStillPrunes) {
+    options.count = 12;
+    start();
+    kit.advance(3s);
+    for (char key = 'a'; key <= 'l'; ++key) ASSERT_TRUE(append({&key, 1}, "1"));
+    // A reconnect makes every host read the generation.
+    kit.store().set_hooks({.fault = [](const Store::Call& call) {
+        return call.claim.scope && call.claim.scope->type == "muster.lives" ? Store::Fault::Unreachable
+                                                                            : Store::Fault::None;
+    }});
+    kit.store().reconnect_clients();
+    kit.advance(1s);
+    kit.store().set_hooks({});
+    for (char key = 'a'; key <= 'l'; ++key) ASSERT_TRUE(append({&key, 1}, "!"));
+    kit.advance(30s);
+    for (char key = 'a'; key <= 'l'; ++key) EXPECT_FALSE(has_row({&key, 1})) << key;
+}
+
 /// The parameter is the shard count of the second cluster. The first one has 4 shards.
 class IdleSecondCluster : public Sweeping, public testing::WithParamInterface<std::size_t> {
 protected:
