@@ -36,7 +36,8 @@ protected:
     void inherit(const std::string& table) {
         site.sql(fmt::format(R"(
             SET ROLE muster; CREATE TABLE {0}_0 () INHERITS ({0}); CREATE TABLE "{0} 1" () INHERITS ({0}_0);
-            WITH moved AS (DELETE FROM ONLY {0} WHERE key < '2' RETURNING *) INSERT INTO "{0} 1" TABLE moved)",
+            WITH moved AS (DELETE FROM ONLY {0} WHERE key < '2' RETURNING *)
+            INSERT INTO "{0} 1" TABLE moved)",
                              table));
     }
     /// The rows, indexes, options and owners of all tables.
