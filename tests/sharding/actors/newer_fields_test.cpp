@@ -329,6 +329,17 @@ TEST_F(PlainNewerFields, InterleavingTellsThatAreUndoneTogetherAllWait) {
     EXPECT_EQ(look().value(), "23xy");
 }
 
+TEST_F(PlainNewerFields, ATellThatWasUndoneByALaterOneRunsWhenThatIsDropped) {
+    fill_and_roll_back();
+    ASSERT_TRUE(look());
+    tell<DoBeside>("x");
+    run_for(5ms);
+    tell<Add>("pop");
+    run_for(70s);
+    EXPECT_EQ(look().value(), "???x");
+    EXPECT_EQ(total("sharding.key.dropped_message"), 1);
+}
+
 TEST_F(PlainNewerFields, AReadThatIsSuspendedDuringARefusalRunsOnce) {
     fill_and_roll_back();
     SlowLook::turns = 0;

@@ -33,12 +33,12 @@ void Backlog::push(EntityLetter letter, bool interleaves) {
     if (memory_) memory_->add(bytes);
 }
 
-void Backlog::put_back(EntityLetter letter) {
+void Backlog::put_back(EntityLetter letter, bool is_first) {
     push(std::move(letter), false);
     const auto first_pushed =
         std::ranges::find_if(exclusive_, [](const EntityLetter& one) { return one.position != 0; });
     exclusive_.back().position = 0;
-    exclusive_.splice(first_pushed, exclusive_, std::prev(exclusive_.end()));
+    exclusive_.splice(is_first ? exclusive_.begin() : first_pushed, exclusive_, std::prev(exclusive_.end()));
 }
 
 void Backlog::forget(const EntityLetter& letter) noexcept {

@@ -32,8 +32,8 @@ public:
     void charge_to(LoopMemory* memory);
     void push(EntityLetter letter, bool interleaves);
     /// For a letter that has been taken. It goes ahead of all letters that were pushed, and does not
-    /// interleave.
-    void put_back(EntityLetter letter);
+    /// interleave. With `is_first` it also goes ahead of those that were put back.
+    void put_back(EntityLetter letter, bool is_first);
     /// The oldest letter, or the oldest interleaving one. Null if there is none.
     const EntityLetter* first() const noexcept;
     const EntityLetter* first_interleaving() const noexcept {

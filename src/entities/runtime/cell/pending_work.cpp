@@ -185,7 +185,7 @@ void PendingWork::keep_refused_tell(EntityLetter tell, const Error& why, bool is
     const Instant until = tell.queued_at + failing_start_wait_max;
     if (!may_tell_wait(until)) return host_.context().drop(key_.key(), tell, why);
     refused_ = std::make_unique<RefusedTell>(RefusedTell{why, until, is_cause});
-    backlog.put_back(std::move(tell));
+    backlog.put_back(std::move(tell), is_cause);
 }
 
 bool PendingWork::give_up_refused_tell() {

@@ -30,8 +30,8 @@ struct Batch {
     std::vector<Transaction::Output> outputs{};
     HandledTells tells{};
     std::size_t bytes = 0;
-    std::size_t actions = 0;  ///< the outputs that are no replies
-    bool has_message = false; ///< false if it has only turns of on_start and timers
+    std::size_t actions = 0; ///< the outputs that are no replies
+    bool has_start = false;  ///< the turn of on_start
     bool has_state = false;
     bool erases = false;
     bool erases_all = false;

@@ -24,6 +24,7 @@ protected:
         std::size_t index = 0;
         while (kit.world()[index].address != node.snapshot().self().address()) ++index;
         const auto fault = [this, index](const Store::Call& call) {
+            if (call.kind == Store::CallKind::Save && call.claim.key == "unwritable") return Fault::DiskFull;
             const bool is_held = holds_key && call.claim.key == key && call.claim.scope->type == "journals";
             return is_held ? Fault::Unreachable : faults.at(index);
         };
@@ -267,6 +268,13 @@ TEST_F(StoreOutage, GivesUpACommitThatTheDatabaseRefusesForAMinute) {
     kit.advance(65s);
     EXPECT_EQ(total_of(kit, "sharding.tells.uncommitted"), 1);
     EXPECT_EQ(recover(), expected);
+}
+
+TEST_F(StoreOutage, DoesNotRepeatForEverTheTellsBehindARefusedCommitOfOnStart) {
+    scripts.on_start = [](Journal& self) { self.state += "started"; };
+    ASSERT_TRUE(sender().tell("unwritable", Append{"a"}));
+    kit.advance(130s);
+    EXPECT_EQ(total_of(kit, "sharding.tells.uncommitted"), 1);
 }
 
 TEST_F(StoreOutage, NeverDeniesACommitThatMayHaveLanded) {
