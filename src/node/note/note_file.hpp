@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The file in which a node keeps its ElectorNote (protocol.md §5.15).
+#include "cluster/protocol/elector_note.hpp"
+#include <memory>
+#include <muster/error.hpp>
+#include <muster/net/runtime.hpp>
+#include <muster/node/daemon.hpp>
+#include <muster/unique_function.hpp>
+#include <optional>
+
+namespace muster {
+
+/// No call waits for the disk, nor does the destructor. The caller begins an operation only after the last
+/// one has ended. A callback runs later on the Runtime's thread, and not after the destruction. With a hung
+/// disk it never runs. An error names the path and the cause.
+class NoteFile {
+public:
+    virtual ~NoteFile() = default;
+
+    /// Nothing if there is no note. An error if the note is damaged or was copied from another folder, or if
+    /// another node uses the folder.
+    virtual void read(UniqueFunction<void(result<std::optional<ElectorNote>>)> done) = 0;
+    /// After a success the note outlasts a power cut. Otherwise the disk has the old note or this one.
+    virtual void write(const ElectorNote& note, UniqueFunction<void(result<void>)> done) = 0;
+    /// After a success no note is left, even after a power cut.
+    virtual void erase(UniqueFunction<void(result<void>)> done) = 0;
+};
+
+/// Null if the node has no folder.
+std::unique_ptr<NoteFile> open_note_file(net::Runtime& runtime, const DaemonConfig& config);
+
+} // namespace muster
