@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-/// PUT /cluster/bootstrap: forms a cluster without the nodes that are off (protocol.md §5.13).
+/// PUT /cluster/bootstrap: forms a cluster without the nodes that are off (protocol.md §5.13). On a joiner
+/// whose data center waits for its first electors, it ends that wait (§15.12).
 #include "base/address_text.hpp"
 #include "base/problem_text.hpp"
 #include "base/utf8.hpp"
@@ -27,16 +28,25 @@ result<std::vector<Address>> confirmed_nodes(const std::vector<Field>& form, con
     return nodes;
 }
 
+/// Notes permit a bootstrap without the nodes that have just made this one, if they are a majority (§5.15).
+std::string success_text(const MembershipState& before, const Address& self) {
+    if (!before.members().empty())
+        return fmt::format("The data center of {} starts without the missing nodes", self.host_port());
+    return fmt::format("Formed a cluster on {}. If at most half of the machines run, delete electors.note in "
+                       "the state directory of each other machine before its node starts. Those notes could "
+                       "otherwise form a second cluster.",
+                       self.host_port());
+}
+
 /// 409: another node or operator objects, or the request is wrong. 503: the attempt had no outcome.
-Response bootstrap_response(const result<ForcedBootstrap>& outcome, const Address& self) {
+Response bootstrap_response(const result<ForcedBootstrap>& outcome, const std::string& success) {
     if (!outcome) {
         const Error& error = outcome.error();
         const bool is_conflict = error == Errc::illegal_transition || error == Errc::invalid_argument;
         const std::string& why = error.advice.empty() ? error.subject : error.advice;
         return message(is_conflict ? 409 : 503, to_utf8("no cluster was formed: " + why));
     }
-    if (outcome->is_formed)
-        return message(200, to_utf8(fmt::format("Formed a cluster on {}", self.host_port())));
+    if (outcome->is_formed) return message(200, to_utf8(success));
     Response response = json_response(
         {{"message",
           "no cluster was formed: the silent nodes may still run one; make sure that they are off, "
@@ -52,7 +62,8 @@ void add_bootstrap_route(Router& router, ClusterDaemonHandle& daemon) {
     router.add({Method::Put,
                 "/cluster/bootstrap",
                 Permission::Write,
-                "Forms a cluster on this waiting node; a 409 lists the `silent` nodes that `off` lacks",
+                "Starts the cluster or data center of this waiting node; a 409 lists the `silent` nodes "
+                "that `off` lacks",
                 "Message",
                 {{"off", Parameter::In::Form, false, "the comma-separated nodes that are certainly off", {}},
                  {"closedIsOff",
@@ -67,10 +78,11 @@ void add_bootstrap_route(Router& router, ClusterDaemonHandle& daemon) {
                     const std::string closed_is_off = given != nullptr ? *given : "false";
                     if (closed_is_off != "true" && closed_is_off != "false")
                         return answer(message(400, "closedIsOff must be true or false"));
+                    std::string text = success_text(*daemon.snapshot().state, daemon.address());
                     daemon.force_bootstrap_with({*std::move(off), closed_is_off == "true"},
-                                                [self = daemon.address(), answer = std::move(answer)](
+                                                [success = std::move(text), answer = std::move(answer)](
                                                     const result<ForcedBootstrap>& outcome) mutable {
-                                                    answer(bootstrap_response(outcome, self));
+                                                    answer(bootstrap_response(outcome, success));
                                                 });
                 }});
 }

@@ -27,12 +27,13 @@ void add_missing_cluster(boost::json::array& problems, const StatusReplies& stat
                 reason.empty() ? "this node has not joined" : reason);
 }
 
-/// Joiners that a setting or a shutdown keeps from being Up, by the words of Leadership::explain_waiting().
-/// Those that only wait for convergence are no problem.
+/// Joiners that a setting, a shutdown or missing voters keep from being Up, by the words of
+/// ConvergenceReport::leader_waits_for. Those that only wait for convergence are no problem.
 void add_held_joiners(boost::json::array& problems, const StatusReplies& status) {
     for (const boost::json::value& wait : list_at(status.why, "leaderWaitsFor"))
         if (const std::string sentence = text_of(wait);
             sentence.find("waiting for min-members") != std::string::npos ||
+            sentence.find("`muster bootstrap`") != std::string::npos ||
             sentence.find("cannot be admitted") != std::string::npos)
             add_problem(problems, "Members not Up", "leader", sentence);
 }

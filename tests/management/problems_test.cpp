@@ -70,6 +70,7 @@ TEST(Problems, LeaveOutJoinersThatOnlyWaitForConvergence) {
 TEST(Problems, IncludeHeldJoinersAlsoWithoutConvergence) {
     for (const std::string wait :
          {"2 joining members waiting for min-members 3",
+          "5 of 6 voters are here; if the others are off, run `muster bootstrap`",
           "1 joining member cannot be admitted: the cluster is preparing for shutdown"}) {
         const std::string why = R"({"converged": false, "leaderWaitsFor": [")" + wait + R"("]})";
         EXPECT_THAT(lines_of(replies::problems_in({.why = parse(why)})),

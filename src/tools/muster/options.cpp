@@ -46,7 +46,7 @@ constexpr Command commands[] = {
      "host:port or a full address"},
     {"leave", "make a member leave gracefully; default: the contacted node", "ADDRESS",
      "host:port or a full address"},
-    {"bootstrap", "form a cluster on a waiting node, without the nodes that are off"},
+    {"bootstrap", "start a waiting cluster or data center, without the nodes that are off"},
     {"prepare-shutdown", "prepare the whole cluster for shutdown"},
     {"log-level", "show or set the log level", "LEVEL",
      "debug, info, warning, error, off; default with --prefix"},
