@@ -9,7 +9,9 @@ import tempfile
 import unittest
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2] / 'src'
-MANIFESTS = [SOURCE / 'deploy/kubernetes/deployment.yaml', SOURCE / 'examples/bank/deploy/kubernetes.yaml']
+STATEFUL_SET = SOURCE / 'deploy/kubernetes/optional/statefulset.yaml'
+MANIFESTS = [SOURCE / 'deploy/kubernetes/deployment.yaml', SOURCE / 'examples/bank/deploy/kubernetes.yaml',
+             STATEFUL_SET]
 FIXED_MACHINES = [SOURCE / 'deploy/debian/node.toml', SOURCE / 'examples/bank/deploy/bank.toml',
                   SOURCE / 'examples/bank/README.md', SOURCE / 'examples/quota/quota.toml']
 UNITS = [SOURCE / 'deploy/debian/muster-tools.muster-node.service', SOURCE / 'examples/bank/deploy/bank.service']
@@ -64,6 +66,23 @@ class Deployment(unittest.TestCase):
     def test_pods_keep_their_previous_secret_until_all_have_the_new_one(self):
         for path in MANIFESTS:
             self.assertIn('- --tls-reload-grace=2m\n', without_comments(path), path)
+
+    def test_the_stateful_set_starts_all_pods_at_once_and_gives_each_a_folder(self):
+        manifest = without_comments(STATEFUL_SET)
+        self.assertIn('podManagementPolicy: Parallel', manifest)
+        [folder] = re.findall(r'--state-directory=(.*)', manifest)
+        [claim] = re.findall(r'volumeClaimTemplates:\s+- metadata:\s+name: (.*)', manifest)
+        self.assertIn(f'- {{name: {claim}, mountPath: {folder}}}', manifest)
+
+    def test_each_replica_of_the_compose_file_gets_a_folder_that_its_user_owns(self):
+        compose, image = (without_comments(SOURCE / 'deploy' / name) for name in ('compose.yaml', 'Containerfile'))
+        [folder], [user] = re.findall(r'--state-directory=(.*)', compose), re.findall(r'USER (\d+)', image)
+        self.assertEqual(re.findall(r'volumes:.*', compose), [f'volumes: [{folder}]'])
+        self.assertIn(f'install -d -o {user} -g {user} {folder}\n', image)
+
+    def test_units_give_the_node_a_folder_of_its_own(self):
+        folders = [re.findall(r'(?m)^StateDirectory=(.*)', without_comments(unit)) for unit in UNITS]
+        self.assertEqual(folders, [['muster'], ['bank']])
 
     def test_units_wait_for_the_start_and_have_a_watchdog_that_is_fed(self):
         for unit in map(without_comments, UNITS):

@@ -33,17 +33,40 @@ run_cluster() {
     done
 }
 
-# No systemd runs here, so a stand-in for systemctl records what the package's scripts ask of it.
-check_removal() {
-    local PATH=/tmp/stand-in:$PATH
-    mkdir -p /run/systemd/system /tmp/stand-in
-    printf '#!/bin/sh\necho "$*" >>/tmp/systemctl.calls\n' >/tmp/stand-in/systemctl
+# No systemd runs here, so a stand-in for systemctl records what the package's scripts ask of it. Like a node that
+# leaves, it writes the note when it is told to stop.
+check_downgrade_and_removal() {
+    local PATH=/tmp/stand-in:$PATH note=/var/lib/muster/electors.note
+    mkdir -p /run/systemd/system /tmp/stand-in /tmp/earlier/DEBIAN "${note%/*}"
+    cat >/tmp/stand-in/systemctl <<END
+#!/bin/sh
+echo "\$*" >>/tmp/systemctl.calls
+case "\$*" in
+*is-active*) echo active ;;
+*is-enabled*) echo enabled ;;
+*stop*) touch $note ;;
+*start*) [ ! -e $note ] && touch /tmp/started-without-note ;;
+esac
+END
     chmod +x /tmp/stand-in/systemctl
     : >/tmp/systemctl.calls
+    touch "$note"
     dpkg --install /packages/muster-tools_*.deb
     if grep -E 'stop|start' /tmp/systemctl.calls; then return 1; fi
+    [ -e "$note" ]
+
+    printf '%s\n' 'Package: muster-tools' 'Version: 0.15.0+20260101000000' 'Architecture: all' \
+        'Maintainer: nobody <root@localhost>' 'Description: an earlier release' >/tmp/earlier/DEBIAN/control
+    dpkg-deb --build /tmp/earlier /tmp/earlier.deb
+    dpkg --install /tmp/earlier.deb
+    grep 'stop muster-node.service' /tmp/systemctl.calls
+    [ -e /tmp/started-without-note ]
+
+    dpkg --install /packages/muster-tools_*.deb
+    : >/tmp/systemctl.calls
     dpkg --remove muster-tools
     grep 'stop muster-node.service' /tmp/systemctl.calls
+    [ ! -e "$note" ]
     rmdir /run/systemd/system
 }
 
@@ -59,5 +82,5 @@ muster-node --config /etc/muster/node.toml --check-config
 install_packages /packages/libmuster*.deb g++ pkg-config systemd iproute2
 for module in /usr/lib/*/pkgconfig/muster*.pc; do pkg-config --static --libs "$module" >/dev/null; done
 unshare --net "$0" --isolated
-check_removal
+check_downgrade_and_removal
 echo "ok: the packages work"

@@ -21,8 +21,8 @@ PORT = 2551
 EVERY_ADDRESS = f"0.0.0.0:{PORT}"
 DEPLOY = pathlib.Path(__file__).resolve().parents[2] / "src/deploy"
 DOCKER_DNS = "127.0.0.11"
-# Runs a program with the name server, the secret and the user of a container. The user may be unable to reach the
-# build directory, so the program is mounted too.
+# Runs a program with the name server, the secret, the volume and the user of a container. The user may be unable to
+# reach the build directory, so the program is mounted too.
 ENTER_CONTAINER = """
 folder=$1 program=$2 secret=$3 user=$4; shift 4
 mount -t tmpfs -o mode=755 none /run
@@ -33,6 +33,8 @@ touch /run/program "/run/secrets/$secret"
 mount --bind "$folder/resolv.conf" "$resolver"
 mount --bind "$folder/secret" "/run/secrets/$secret"
 mount --bind "$program" /run/program
+mount -t tmpfs -o mode=755 none /var/lib
+install -d -o "$user" /var/lib/muster
 cd /
 exec setpriv --reuid="$user" --regid="$user" --clear-groups /run/program "$@"
 """
