@@ -30,6 +30,7 @@
 namespace muster::sim {
 
 class Checker;
+class MachineDisk;
 class Recorder;
 
 struct WorldOptions {
@@ -76,6 +77,14 @@ enum class End : std::uint8_t {
     None,    ///< it runs, or was never started
     Crashed, ///< by World::crash()
     Stopped, ///< by itself: it left, was downed, or could not join
+};
+
+/// The condition of a machine's disk. A note can be read in each state but Hung.
+enum class DiskState : std::uint8_t {
+    Healthy,
+    Full,     ///< writes fail, and a note can be erased
+    ReadOnly, ///< writes fail, and so does erasing a note that exists
+    Hung,     ///< no operation ends until the state changes
 };
 
 class World {
@@ -152,6 +161,19 @@ public:
     std::vector<std::size_t> running() const;
     /// The machine with this address.
     std::optional<std::size_t> find(const Address& address) const;
+
+    // --- disks
+    // A node whose DaemonConfig::state_directory is not empty keeps its note of the electors on its machine's
+    // disk, whatever the path is. The note, the state and the delay outlast crash() and power_off(). The seed
+    // decides whether an operation that such an end interrupts has taken effect.
+
+    /// Deletes the note, as a new disk does. A running node is not told.
+    void wipe_disk(std::size_t machine);
+    /// Applies also to an operation that is under way.
+    void set_disk(std::size_t machine, DiskState state);
+    /// The time that each later read, write or erase takes. At first it is 2 ms.
+    void set_disk_delay(std::size_t machine, Duration delay);
+    bool has_note(std::size_t machine) const;
 
     // --- the network
     FaultyLinks& links() noexcept { return *links_; }
@@ -233,6 +255,7 @@ private:
     Network network_;
     Instant began_;
     Instant next_second_;
+    std::vector<std::shared_ptr<MachineDisk>> disks_; ///< as nodes_
     std::vector<std::unique_ptr<Node>> nodes_;
     std::vector<std::size_t> node_of_host_; ///< by HostId; nobody: a machine of the user's own
     std::map<Address, std::size_t> node_of_address_;

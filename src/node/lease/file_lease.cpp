@@ -8,6 +8,7 @@
 #include "grant_watch.hpp"
 #include "lease_worker.hpp"
 #include "local_locks.hpp"
+#include "lock_descriptor.hpp"
 #include <algorithm>
 #include <array>
 #include <cerrno>
@@ -39,24 +40,6 @@ constexpr std::string_view id_prefix = "id ";
 constexpr std::size_t id_digits = 32;
 /// Others hold the lock for one small read and a synchronous write, which a busy disk can delay.
 constexpr milliseconds lock_patience{1000};
-
-/// Releases the flock and closes the file. Closing alone would leave it locked while a forked child has a
-/// copy.
-class Descriptor {
-public:
-    explicit Descriptor(int fd) noexcept : fd_(fd) {}
-    Descriptor(const Descriptor&) = delete;
-    Descriptor& operator=(const Descriptor&) = delete;
-    ~Descriptor() {
-        if (fd_ < 0) return;
-        ::flock(fd_, LOCK_UN);
-        ::close(fd_);
-    }
-    int get() const noexcept { return fd_; }
-
-private:
-    int fd_;
-};
 
 /// A process that hangs with the lock must not block this one.
 bool lock_exclusively(int fd) noexcept {
@@ -257,7 +240,7 @@ struct FileLease::File {
 
 LeaseAnswer FileLease::File::run_unlocked(Operation operation) {
     // flock is per open file: every operation opens its own, so threads exclude each other like processes do.
-    const Descriptor file(uninterrupted(
+    const LockDescriptor file(uninterrupted(
         [&] { return ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NONBLOCK | O_NOCTTY, 0660); }));
     if (file.get() < 0)
         return failed(errno, "opening lease file " + path,

@@ -18,8 +18,8 @@ class NoteFile {
 public:
     virtual ~NoteFile() = default;
 
-    /// Nothing if there is no note. An error if the note is damaged or was copied from another folder, or if
-    /// another node uses the folder.
+    /// Nothing if there is no note. An error if the note is damaged or is a copy. While another node uses the
+    /// folder, every operation fails with Errc::address_in_use; a read first waits 2 s for that node's end.
     virtual void read(UniqueFunction<void(result<std::optional<ElectorNote>>)> done) = 0;
     /// After a success the note outlasts a power cut. Otherwise the disk has the old note or this one.
     virtual void write(const ElectorNote& note, UniqueFunction<void(result<void>)> done) = 0;
@@ -27,7 +27,11 @@ public:
     virtual void erase(UniqueFunction<void(result<void>)> done) = 0;
 };
 
-/// Null if the node has no folder.
+/// Null if the node has no folder. The node has its folder from its first operation until the NoteFile is
+/// destroyed or `runtime` halts. A successor in the same process waits behind an operation that is under way.
 std::unique_ptr<NoteFile> open_note_file(net::Runtime& runtime, const DaemonConfig& config);
+
+/// For the simulator, which has no other disk: the next node with a folder on `runtime` gets `file`.
+void provide_note_file(net::Runtime& runtime, std::unique_ptr<NoteFile> file);
 
 } // namespace muster
