@@ -6,10 +6,12 @@
 #include "shutdown/graceful_leave.hpp"
 #include <algorithm>
 #include <optional>
+#include <utility>
 
 namespace muster {
 
-CoreOptions core_options(const DaemonConfig& config, const ClusterTransport& transport) {
+CoreOptions core_options(const DaemonConfig& config, const ClusterTransport& transport,
+                         std::shared_ptr<NoteKeeper> notes) {
     CoreOptions options;
     options.config = config_compat(config, transport.self().address().system);
     if (transport.proves_addresses()) {
@@ -19,6 +21,7 @@ CoreOptions core_options(const DaemonConfig& config, const ClusterTransport& tra
     options.awaits_app_version = config.expect_app_version;
     options.watches_for_other_clusters = true;
     options.former_cluster = config.former_cluster;
+    options.notes = std::move(notes);
 
     const std::optional<SbrSettings> sbr = resolver_settings(config);
     if (!sbr) {

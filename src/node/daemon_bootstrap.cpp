@@ -38,6 +38,8 @@ void Daemon::force_bootstrap(ForcedBootstrapOptions options,
                              UniqueFunction<void(result<ForcedBootstrap>)> done) {
     if (life_.is_stopping_or_ended())
         return done(Error{Errc::closed, core_.self().to_string(), "the node has stopped or is stopping", {}});
+    if (std::optional<ForcedBootstrap> outcome = removal_->release_site(options.confirmed_off))
+        return done(*std::move(outcome));
     finish_forced_bootstrap(); // an earlier attempt may have ended since the last tick
     join_backoff_.reset();
 

@@ -132,11 +132,9 @@ net::Task<void> Discoverer::poll() {
         }
         const Instant next_lookup = runtime_.monotonic_now() + lookup_pause();
         do {
-            // A member needs a lookup soon only when it has lost others (protocol.md §5.14).
-            const bool is_calm =
-                core_.is_joined() && core_.state()->latest().reachability().is_all_reachable();
+            // Only a bootstrap needs a lookup soon.
             const Duration pause =
-                is_calm ? Duration{std::chrono::seconds{1}} : Duration{awaited_lookup_pause};
+                core_.is_joined() ? Duration{std::chrono::seconds{1}} : Duration{awaited_lookup_pause};
             const Instant until = std::min(next_lookup, runtime_.monotonic_now() + pause);
             auto slept = co_await runtime_.sleep_until(until);
             if (!slept) co_return;

@@ -344,9 +344,6 @@ constexpr LogRow node_log_codes[] = {
     {{"node.ownership.expired"},
      "warning",
      "this node stalled or reaches no quorum; its shards are suspended"},
-    {{"node.ownership.forfeited"},
-     "warning",
-     "a quorum restarted while the lease was expired, so this node [downs itself]"},
     {{"node.ownership.renewed"}, "info", "the ownership lease is valid again"},
     {{"node.ownership.takeover_waits"}, "info", "a removed member may hold its lease for `remaining_ms`"},
 };

@@ -3,6 +3,7 @@
 /// The fields of cluster/protocol/bootstrap_messages.hpp.
 #include "cluster/protocol/bootstrap_messages.hpp"
 #include "electorate_fields.hpp"
+#include "note_fields.hpp"
 #include "side_fields.hpp"
 #include <algorithm>
 #include <muster/wire/frame_table.hpp>
@@ -18,7 +19,17 @@ inline bool is_set_of_remote_addresses(const std::vector<Address>& addresses) {
 template <class Fields>
 void fields(Fields& f, Like<ClusterProbeQuery> auto& query) {
     f("voters_digest", query.voters_digest);
-    f.if_set("wants_side", query.wants_side);
+    if (query.notes != NoteQuery::None)
+        f("wants_side", query.wants_side);
+    else
+        f.if_set("wants_side", query.wants_side);
+    f.if_set("notes", query.notes);
+    f.check(query.notes <= NoteQuery::Erase, "this is no query about notes");
+}
+
+template <class Fields>
+void fields(Fields& f, Like<NoteReport> auto& report) {
+    f("note", report.note)("has_waited", report.has_waited);
 }
 
 template <class Fields>
@@ -26,7 +37,11 @@ void fields(Fields& f, Like<ClusterInfoDetail> auto& detail) {
     f("voters", detail.voters)("standing", detail.standing);
     f.check(detail.standing <= JoinStanding::InCluster, "this is no standing of a node");
     f.check(is_set_of_remote_addresses(detail.voters), "the voters must have host and port, and be in order");
-    f.if_set("side", detail.side);
+    if (detail.notes)
+        f("side", detail.side);
+    else
+        f.if_set("side", detail.side);
+    f.if_set("notes", detail.notes);
 }
 
 template <class Fields>
@@ -35,6 +50,7 @@ void fields(Fields& f, Like<BootstrapTerms> auto& terms) {
     f.check(terms.rule <= BootstrapRule::Forced, "this is no rule of a bootstrap");
     f.check(is_set_of_remote_addresses(terms.confirmed_off),
             "the nodes must have host and port, and be in order");
+    f.if_set("is_first_round", terms.is_first_round);
 }
 
 } // namespace muster::wire::detail

@@ -389,6 +389,7 @@ void fields(Fields& f, Like<BootstrapRequest> auto& m) {
 template <class Fields>
 void fields(Fields& f, Like<BootstrapCommit> auto& m) {
     f("from", m.from)("proposer", m.proposer)("attempt", m.attempt);
+    f.if_present("note", m.note);
 }
 template <class Fields>
 void fields(Fields& f, Like<BootstrapRelease> auto& m) {

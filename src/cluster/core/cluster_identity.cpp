@@ -29,9 +29,12 @@ ClusterClaim ClusterIdentity::claim() const {
     return {seeds_.deployment, is_member, id_, core_.settings().yield_to_older_cluster};
 }
 
-void ClusterIdentity::on_bootstrapped(const Now& now) {
+void ClusterIdentity::on_bootstrapped(const Now& now, const std::optional<ClusterId>& noted) {
+    // A frozen member of the noted cluster may wake, and must be the one that yields.
+    const std::int64_t formed_at_ms =
+        noted ? std::max<std::int64_t>(noted->formed_at_ms, 1) - 1 : now.wall.ms;
     // Above 0 whatever the clock says, so that a cluster of an older release stays the oldest.
-    id_ = ClusterId{std::max<std::int64_t>(now.wall.ms, 1),
+    id_ = ClusterId{std::max<std::int64_t>(formed_at_ms, 1),
                     static_cast<std::uint64_t>(core_.self().uid().value)};
 }
 

@@ -25,7 +25,8 @@ public:
     /// As in SideReport.
     std::int64_t unanimous_at_ms() const noexcept { return unanimous_at_ms_; }
 
-    void on_bootstrapped(const Now& now);
+    /// `noted` is the cluster whose notes have permitted this bootstrap (§5.15).
+    void on_bootstrapped(const Now& now, const std::optional<ClusterId>& noted = std::nullopt);
     /// From the node that was sent the Join. It applies if that incarnation sends the Welcome.
     void on_offer(const ClusterInfo& m) { offer_ = m; }
     void on_welcomed(const UniqueAddress& by);

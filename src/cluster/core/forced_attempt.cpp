@@ -79,7 +79,7 @@ void ForcedAttempt::update_nodes() {
     std::vector<Address> nodes = union_of_addresses(union_of_addresses(known_, named_), confirmed_off_);
     sorted_erase(nodes, core_.self().address());
     unanimity_.require(nodes);
-    unanimity_.excuse(confirmed_off_, began_ + silent_after);
+    unanimity_.excuse(is_by_notes() ? nodes : confirmed_off_, began_ + silent_after);
     if (options_.takes_voters) query_.voters_digest = digest_of_voters(core_.self().address(), nodes);
 }
 
@@ -92,8 +92,24 @@ void ForcedAttempt::on_info(const ClusterInfo& m, Effects& out) {
     update_nodes();
 }
 
+void ForcedAttempt::on_commit(const BootstrapCommit& m) {
+    unanimity_.on_commit(m.from);
+    if (std::exchange(notes_attempt_, m.attempt) != m.attempt) notes_.clear();
+    if (m.note && notes_.size() < Rejoin::voters_max) notes_.insert_or_assign(m.from.address(), m.note);
+}
+
+NoteCount ForcedAttempt::notes() const {
+    std::vector<const ElectorNote*> handed;
+    const std::shared_ptr<const ElectorNote> own = quorum_.note_for(core_.self());
+    if (own) handed.push_back(own.get());
+    if (notes_attempt_ == quorum_.attempt())
+        for (const auto& [node, note] : notes_) handed.push_back(note.get());
+    return count_notes(handed);
+}
+
 /// Only a process can send a refusal or a wrong proof. A close may also come from a proxy.
 void ForcedAttempt::on_handshake_refused(const Address& peer, const Error& why) {
+    if (is_by_notes()) return; // whatever runs there, it cannot be a quorum
     const bool is_closed = why == Errc::end_of_stream || why == Errc::reset;
     if (!is_closed)
         unanimity_.on_contact(peer);
@@ -115,8 +131,11 @@ std::optional<result<ForcedBootstrap>> ForcedAttempt::verdict(Instant now) {
     if (const Address* const member = unanimity_.member()) return Outcome{member_forbids_bootstrap(*member)};
     const bool is_overdue = now - began_ >= BootstrapQuorum::forced_attempt_lasts;
     const bool has_listened = now - began_ >= options_.listen_min;
-    if (has_listened && !is_overdue && unanimity_.is_reached(now) && quorum_.proposer() == nullptr)
-        return Outcome{ForcedBootstrap{.is_formed = true}};
+    const bool is_free =
+        quorum_.proposer() == nullptr && !quorum_.is_in_first_round() && quorum_.hand_over_own_note();
+    if (has_listened && !is_overdue && unanimity_.is_reached(now) && is_free)
+        return Outcome{
+            ForcedBootstrap{.is_formed = !is_by_notes() || notes().permits_bootstrap(*options_.machines)}};
 
     const std::vector<BootstrapHold> missing = unanimity_.missing();
     std::vector<BootstrapHold> silent;

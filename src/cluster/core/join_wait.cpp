@@ -166,6 +166,7 @@ std::optional<JoinWait> Joining::wait(Instant now) const {
                                                      ? "the application has not set its version yet"
                                                      : "this node has no seeds or join command yet"};
     JoinWait wait = wait_in_seed_process(now);
+    explain_notes(wait, now);
     wait.can_force_bootstrap = may_force().has_value();
     return wait;
 }
@@ -180,7 +181,7 @@ JoinWait Joining::wait_in_seed_process(Instant now) const {
                 "may also be unlisted until all its containers have started"};
     if (quorum_.supports(BootstrapRule::Forced))
         return {JoinWaitCause::Bootstrapping,
-                "an operator's bootstrap is under way on " + quorum_.proposer()->host_port()};
+                "a forced bootstrap is under way on " + quorum_.proposer()->host_port()};
 
     std::vector<BootstrapHold> nodes = awaited_nodes(now);
     // These two come before every advice to bootstrap, which would form a second cluster.

@@ -3,6 +3,7 @@
 /// The optional last fields of the messages with which nodes agree on a bootstrap, and probe each other's
 /// clusters. The fields are declared apart from those messages, so that adding a field changes no installed
 /// header.
+#include "elector_note.hpp"
 #include "side_report.hpp"
 #include <cstdint>
 #include <muster/address.hpp>
@@ -13,11 +14,28 @@
 
 namespace muster {
 
+/// What a probe of the survey of notes asks for (protocol.md §5.15). Each but None gets a NoteReport.
+enum class NoteQuery : std::uint8_t {
+    None,
+    Report,
+    Collect, ///< the receiver is to probe all waiting nodes
+    Erase,   ///< enough nodes wait for an ordinary bootstrap
+};
+
+/// From a waiting voter that could collect the notes.
+struct NoteReport {
+    std::optional<ElectorNote> note{};
+    bool has_waited = false; ///< long enough for the note to count
+
+    bool operator==(const NoteReport&) const = default;
+};
+
 /// Ends a ClusterProbe, and asks for a ClusterInfoDetail.
 struct ClusterProbeQuery {
     /// Of the sender and the voters that it waits for (protocol.md §5.11). Absent: it wants no list.
-    std::optional<Hash128> voters_digest;
+    std::optional<Hash128> voters_digest{};
     bool wants_side = false; ///< protocol.md §5.14
+    NoteQuery notes = NoteQuery::None;
 };
 
 /// How far a node has come on its way into a cluster.
@@ -35,6 +53,7 @@ struct ClusterInfoDetail {
     std::vector<Address> voters;
     JoinStanding standing = JoinStanding::Waiting;
     std::optional<SideReport> side{}; ///< only from a node that is in a cluster
+    std::optional<NoteReport> notes{};
 };
 
 /// When an attempt to bootstrap succeeds. Of two attempts, the one with the later rule goes on.
@@ -48,6 +67,8 @@ enum class BootstrapRule : std::uint8_t {
 struct BootstrapTerms {
     BootstrapRule rule = BootstrapRule::Count;
     std::vector<Address> confirmed_off{}; ///< by the operator; sorted
+    /// A commit to a forced attempt in its first round leaves the note on disk. 0.15.0 never says so.
+    bool is_first_round = false;
 };
 
 inline BootstrapRule rule_of(const BootstrapRequest& request) noexcept {

@@ -7,6 +7,7 @@
 #include "cluster/core/operator_downs.hpp"
 #include "cluster/removal/resolver.hpp"
 #include "net/timer_slot.hpp"
+#include "node/common/boot_clock.hpp"
 #include "node/common/downing.hpp"
 #include "transport/node_interface.hpp"
 #include "vote_pacer.hpp"
@@ -39,7 +40,7 @@ public:
     };
 
     Service(net::Runtime& runtime, ClusterTransport& transport, ClusterCore& core, const DaemonConfig& config,
-            Listener listener);
+            std::shared_ptr<NoteKeeper> notes, Listener listener);
 
     void attach(transport::TransportControl& control);
     /// Ends the shortage notices, and the requests that wait for their turn.
@@ -59,6 +60,7 @@ public:
     void on_message(const ClusterMessage& message);
     void on_quarantined_by(const UniqueAddress& peer);
     void on_lease(std::uint64_t generation, const LeaseAnswer& answer);
+    void on_note_stored();
     /// Call this after each input of the core. Passes the core's OwnSide to the transport if that value has
     /// changed.
     void share_own_side();
@@ -79,6 +81,7 @@ public:
 
     // --- for the application
     void down_by_operator(const Address& node);
+    std::optional<ForcedBootstrap> release_site(std::span<const Address> confirmed_off);
     bool is_downed_by_operator() const noexcept { return operator_downs_.includes_self(); }
     void on_removals_settled(UniqueFunction<void()> callback);
     /// Any thread. False once this node is Down or its membership has stopped, unless it was the last member.
@@ -117,6 +120,7 @@ private:
     void on_shortage_notice(const UniqueAddress& peer, std::span<const std::byte> fields);
 
     net::Runtime& runtime_;
+    const BootClock boot_clock_{runtime_};
     ClusterTransport& transport_;
     transport::TransportControl* control_ = nullptr; ///< null if the transport has none
     ClusterCore& core_;

@@ -34,7 +34,7 @@ enum class CoreTimer : std::uint8_t {
     Farewell,
     LeaveAgain,   ///< §11.1: a merge undid the own leave
     SeedContact,  ///< §5.7
-    Sides,        ///< §5.14: drives SideSearch and SideMeeting
+    Sides,        ///< §5.14: drives SideMeeting
     EarlyVerdict, ///< the resolver's, §15.11
     RecordWindow, ///< §12.4: the end of a monitor's batch of records
 };

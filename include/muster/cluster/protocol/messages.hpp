@@ -218,11 +218,13 @@ struct BootstrapRequest {
     std::uint64_t attempt{};
     std::shared_ptr<const BootstrapTerms> terms = nullptr; ///< null: the attempt counts its commits
 };
+struct ElectorNote; // internal
 /// The sender supports no other node's attempt until `proposer` releases it or is gone.
 struct BootstrapCommit {
     UniqueAddress from;
     UniqueAddress proposer;
     std::uint64_t attempt{};
+    std::shared_ptr<const ElectorNote> note = nullptr; ///< that the sender has erased (protocol.md §5.15)
 };
 /// The reply to a BootstrapCommit for an abandoned attempt.
 struct BootstrapRelease {

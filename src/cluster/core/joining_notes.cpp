@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+// The part of Joining that acts on the survey of notes (protocol.md §5.15).
+#include "joining.hpp"
+
+#include "base/sorted_vector.hpp"
+#include "listed.hpp"
+#include <algorithm>
+#include <string>
+#include <utility>
+
+namespace muster {
+namespace {
+
+/// After an attempt by notes that has failed.
+constexpr Duration attempt_by_notes_interval = std::chrono::seconds{5};
+
+} // namespace
+
+void Joining::keep_notes(std::shared_ptr<NoteKeeper> notes) noexcept {
+    notes_ = std::move(notes);
+    quorum_.keep_notes(notes_.get());
+}
+
+bool Joining::may_collect_notes() const {
+    const ClusterSettings& settings = core_.settings();
+    return settings.voting && settings.bootstrap && needs_quorum() && discovery_veto() == nullptr;
+}
+
+std::size_t Joining::machines(Instant now) const {
+    return expects_all() ? survey_->listed_voters(now) : core_.settings().bootstrap_expect.value_or(0);
+}
+
+bool Joining::could_bootstrap_without_notes(Instant now) const {
+    if (is_held(now)) return false;
+    if (expects_all()) return survey_->do_all_wait(nodes_that_must_confirm(now), now);
+    const bool do_seeds_wait = survey_->do_all_wait(listed_nodes_, now);
+    // A node that is no seed collects only beside seeds of 0.15.0, and does not hear of the other nodes.
+    if (do_seeds_wait && !sorted_contains(listed_nodes_, core_.self().address())) return true;
+    const bool has_proposer = process_->kind() == SeedChoice::FirstSeed || do_seeds_wait ||
+                              survey_->do_all_wait(process_->nodes_at({seeds_.addresses.data(), 1}), now);
+    return has_proposer && survey_->waiting_voters(now) >= machines(now);
+}
+
+void Joining::tick_notes(Instant now, Effects& out) {
+    if (!survey_->is_wanted(now) || !may_collect_notes() || listed_nodes_.empty()) return;
+    survey_->set_listed(listed_nodes_, now);
+    const bool is_free = survey_->is_collector(now) && may_force().has_value();
+    const bool erases = is_free && could_bootstrap_without_notes(now);
+    survey_->ask(seeds_.deployment, erases, now, out);
+    if (erases && notes_) notes_->discard();
+    if (!is_free || erases) {
+        if (forced_) next_attempt_by_notes_ = now + attempt_by_notes_interval;
+        return;
+    }
+    if (now >= next_attempt_by_notes_ && survey_->count(true, now).permits_bootstrap(machines(now)))
+        begin_forced(survey_->nodes(false, now), {.machines = machines(now)}, now);
+}
+
+void Joining::on_note_query(const ClusterProbe& m, Instant now) {
+    const NoteQuery query = m.query ? m.query->notes : NoteQuery::None;
+    if (m.claim.deployment != seeds_.deployment && query == NoteQuery::Erase &&
+        !process_->is_seed(m.from.address()))
+        return;
+    if (query == NoteQuery::Collect) {
+        survey_->on_wanted(now);
+        survey_->on_candidate(m.from.address(), now);
+    }
+    // A forced attempt may count on the note.
+    if (query == NoteQuery::Erase && notes_ && !forced_ && !quorum_.supports(BootstrapRule::Forced))
+        notes_->discard();
+}
+
+std::optional<NoteReport> Joining::note_report_for(const ClusterProbe& m) const {
+    if (m.query->notes == NoteQuery::None || !process_ || !may_collect_notes()) return std::nullopt;
+    const std::shared_ptr<const ElectorNote> note = notes_ ? notes_->note_for(m.from) : nullptr;
+    return note ? NoteReport{*note, notes_->has_waited()} : NoteReport{};
+}
+
+void Joining::explain_notes(JoinWait& wait, Instant now) const {
+    if (notes_ && notes_->is_stuck()) {
+        wait.reason = "this node cannot read or erase its note, so it joins a cluster but forms none";
+        wait.advice = "repair the disk of state-directory; cluster.note.failed in the log has the cause";
+        return;
+    }
+    const bool lacks_nodes = wait.cause == JoinWaitCause::TooFewNodes ||
+                             std::ranges::any_of(wait.nodes, &BootstrapHold::is_silent);
+    if (!lacks_nodes || !survey_->is_wanted(now)) return;
+    const NoteCount notes = survey_->count(false, now);
+    if (notes.permits_bootstrap(machines(now))) {
+        wait.reason += "; the notes of a majority permit a cluster once each of those nodes has waited";
+        if (notes_) wait.reason += " for " + std::to_string(notes_->wait() / std::chrono::seconds{1}) + " s";
+        wait.advice.clear();
+    } else if (2 * notes.notes > machines(now)) {
+        wait.reason += "; by the newest note a silent node may hold the deciding vote (uid " +
+                       listed(notes.missing, [](Uid uid) { return std::to_string(uid.value); }) + ')';
+    }
+}
+
+} // namespace muster
