@@ -82,12 +82,13 @@ void play_branches(Player& player, Batch batch, std::size_t applied, std::size_t
 } // namespace
 
 void play_batch(Batch histories, std::size_t jobs, const Report& report) {
-    ChildProcesses children{1};
+    const bool share_setups = std::ranges::adjacent_find(histories, {}, &History::setup) != histories.end();
+    ChildProcesses children{share_setups ? 1 : jobs};
     while (!histories.empty()) {
         const Batch group = take_group(histories, [](const History& history) { return history.setup; });
         children.run([&] {
             Player player{group.front().setup, {.log_level = LogLevel::Off}};
-            play_branches(player, group, 0, jobs, report);
+            play_branches(player, group, 0, share_setups ? jobs : 1, report);
         });
     }
 }

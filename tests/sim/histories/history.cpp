@@ -4,13 +4,15 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <numeric>
 #include <stdexcept>
 
 namespace muster::histories {
 namespace {
 
-constexpr std::array<std::string_view, 8> kind_names{"leave", "crash", "off",    "start",
-                                                     "pause", "cut",   "reject", "down"};
+constexpr std::array<std::string_view, 13> kind_names{"leave",     "crash",  "off",  "start", "pause",
+                                                      "cut",       "reject", "down", "wipe",  "full",
+                                                      "read-only", "hang",   "slow"};
 constexpr std::size_t machines_max = 1000;
 
 [[noreturn]] void refuse(std::string_view text, std::string_view expected) {
@@ -30,9 +32,9 @@ std::vector<std::string_view> split_at(char separator, std::string_view text) {
 Millis parse_seconds(std::string_view text) {
     double seconds = 0;
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), seconds);
-    const bool is_in_range = seconds >= 0 && seconds <= 86'400;
+    const bool is_in_range = seconds >= 0 && seconds <= 1'000'000;
     if (error != std::errc{} || end != text.data() + text.size() || !is_in_range)
-        refuse(text, "a time of 0 to 86400 seconds");
+        refuse(text, "a time of 0 to 1000000 seconds");
     return std::chrono::round<Millis>(std::chrono::duration<double>{seconds});
 }
 
@@ -64,6 +66,12 @@ Event parse_event(std::string_view text) {
     return event;
 }
 
+Contacts parse_contacts(std::string_view text) {
+    const std::uint64_t number = parse_count(text);
+    if (number > static_cast<std::uint64_t>(Contacts::DiscoveryExpectingAll)) refuse(text, "0, 1 or 2");
+    return static_cast<Contacts>(number);
+}
+
 void parse_setting(std::string_view name, std::string_view value, ClusterSetup& setup) {
     if (name == "MEMBERS")
         setup.members = parse_machines(value);
@@ -73,8 +81,23 @@ void parse_setting(std::string_view name, std::string_view value, ClusterSetup& 
         setup.failover_after = Millis{parse_count(value)};
     else if (name == "SEED")
         setup.seed = parse_count(value);
+    else if (name == "SHARDS")
+        setup.shards = parse_count(value);
+    else if (name == "SEEDS")
+        setup.seeds = parse_machines(value);
+    else if (name == "DISCOVERY")
+        setup.contacts = parse_contacts(value);
+    else if (name == "EXPECT")
+        setup.expected = parse_count(value);
+    else if (name == "EAST")
+        setup.east = parse_machines(value);
+    else if (name == "FOLDERS")
+        setup.folders = parse_machines(value);
+    else if (name == "DELAY_MS")
+        setup.delay = Millis{parse_count(value)};
     else
-        refuse(name, "MEMBERS, LEASE, FAILOVER_MS or SEED");
+        refuse(name, "the name of a setting");
+    if (setup.shards == 0U) refuse(value, "a number of shards; LEASE=0 gives none");
 }
 
 std::string list_of(const Machines& machines) {
@@ -85,13 +108,23 @@ std::string list_of(const Machines& machines) {
 
 } // namespace
 
+bool has_machine(const Machines& machines, std::size_t machine) {
+    return std::ranges::count(machines, machine) != 0;
+}
+
+Machines machines_from(std::size_t first, std::size_t count) {
+    Machines machines(count);
+    std::iota(machines.begin(), machines.end(), first);
+    return machines;
+}
+
 bool has_kind(const History& history, Kind kind) {
     return std::ranges::count(history.events, kind, &Event::kind) != 0;
 }
 
 Kind parse_kind(std::string_view text) {
     const auto* const name = std::ranges::find(kind_names, text);
-    if (name == kind_names.end()) refuse(text, "leave, crash, off, start, pause, cut, reject or down");
+    if (name == kind_names.end()) refuse(text, "a kind of event");
     return static_cast<Kind>(name - kind_names.begin());
 }
 
@@ -113,9 +146,11 @@ History parse_history(std::string_view text) {
     std::ranges::stable_sort(history.events, {}, &Event::at);
 
     const auto cover = [&history](const Machines& named) {
-        history.setup.machines = std::max(history.setup.machines, std::ranges::max(named) + 1);
+        for (const std::size_t machine : named)
+            history.setup.machines = std::max(history.setup.machines, machine + 1);
     };
     cover(history.setup.members);
+    cover(history.setup.seeds);
     for (const Event& event : history.events) {
         cover(event.machines);
         if (event.by) cover({*event.by});
@@ -144,6 +179,14 @@ std::string to_text(const History& history) {
     if (!setup.has_shards) text += " LEASE=0";
     if (setup.failover_after) text += " FAILOVER_MS=" + std::to_string(setup.failover_after->count());
     if (setup.seed != 1) text += " SEED=" + std::to_string(setup.seed);
+    if (setup.shards) text += " SHARDS=" + std::to_string(*setup.shards);
+    if (!setup.seeds.empty()) text += " SEEDS=" + list_of(setup.seeds);
+    if (setup.contacts != Contacts::Seeds)
+        text += " DISCOVERY=" + std::to_string(static_cast<int>(setup.contacts));
+    if (setup.expected) text += " EXPECT=" + std::to_string(*setup.expected);
+    if (!setup.east.empty()) text += " EAST=" + list_of(setup.east);
+    if (!setup.folders.empty()) text += " FOLDERS=" + list_of(setup.folders);
+    if (setup.delay != Millis{}) text += " DELAY_MS=" + std::to_string(setup.delay.count());
     for (const Event& event : history.events) text += ' ' + to_text(event);
     return text;
 }

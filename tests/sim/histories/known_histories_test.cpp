@@ -1,67 +1,49 @@
 // SPDX-License-Identifier: Apache-2.0
 // One history of each kind that has split a cluster or kept it down, and two in which a node is left alone.
 #include "../../support/short_times.hpp"
-#include "player.hpp"
+#include "expectations.hpp"
 #include <gtest/gtest.h>
 
 namespace muster::histories {
 namespace {
 
-bool is_safe(const Outcome& outcome) { return outcome.has_recovered() && outcome.had_single_owners(); }
-bool revives_nobody(const Outcome& outcome) { return is_safe(outcome) && !outcome.had_revival; }
 bool keeps_one_side(const Outcome& outcome) { return outcome.has_recovered() && !outcome.had_no_member; }
-bool heals_a_split(const Outcome& outcome) { return outcome.had_two_sides && keeps_one_side(outcome); }
 bool ends_as_one(const Outcome& outcome) {
-    return outcome.excused_owner_for > Millis{} && is_safe(outcome) && !outcome.had_no_member;
+    return outcome.excused_owner_for > Millis{} && keeps_one_side(outcome) && outcome.had_single_owners();
 }
 
-bool has_logged(const Outcome& outcome, std::string_view text) {
-    return outcome.log.find(text) != std::string::npos;
-}
-
-testing::AssertionResult holds(bool (*rule)(const Outcome&), std::string_view text) {
-    History history = parse_history(text);
-    for (history.setup.seed = 1; history.setup.seed <= 3; ++history.setup.seed)
-        if (const Outcome outcome = play(history, {.log_level = LogLevel::Off}); !rule(outcome))
-            return testing::AssertionFailure() << "replay: muster-histories " << to_text(history) << '\n'
-                                               << outcome.log;
-    return testing::AssertionSuccess();
-}
+testing::AssertionResult always(Rule rule, std::string_view history) { return holds(rule, history, 3); }
 
 TEST(ShortHistories, ACutDuringARolloutLeavesOneCluster) {
-    EXPECT_TRUE(holds(revives_nobody, "0:leave:2:3 1.5:cut:1:13 13:leave:0:3"));
+    EXPECT_TRUE(always(never_splits, "0:leave:2:3 1.5:cut:1:13 13:leave:0:3"));
 }
 
 TEST(ShortHistories, ARejectingFirewallDuringARolloutLeavesOneCluster) {
-    EXPECT_TRUE(holds(revives_nobody, "0:leave:2:3 1.5:reject:1:13 13:leave:0:3"));
+    EXPECT_TRUE(always(never_splits, "0:leave:2:3 1.5:reject:1:13 13:leave:0:3"));
 }
 
 TEST(ShortHistories, ACutDuringARolloutLeavesOneClusterWithAShortFailoverTime) {
-    EXPECT_TRUE(holds(revives_nobody, "FAILOVER_MS=1500 0:leave:2:3 1.5:cut:1:13 13:leave:0:3"));
+    EXPECT_TRUE(always(never_splits, "FAILOVER_MS=1500 0:leave:2:3 1.5:cut:1:13 13:leave:0:3"));
 }
 
 TEST(ShortHistories, ACutDuringARolloutLeavesOneClusterWhenAnAddedNodeLeads) {
-    EXPECT_TRUE(holds(revives_nobody, "MEMBERS=1-3 0:leave:3:3 1.5:cut:2:13 6:start:0 13:leave:1:3"));
+    EXPECT_TRUE(always(never_splits, "MEMBERS=1-3 0:leave:3:3 1.5:cut:2:13 6:start:0 13:leave:1:3"));
 }
 
 TEST(ShortHistories, ACutDuringARolloutLeavesOneClusterWithoutAnOwnershipLease) {
     EXPECT_TRUE(
-        holds(revives_nobody, "LEASE=0 MEMBERS=0-3 0:leave:3:3 1.5:cut:2:20 15:leave:0:7 17:leave:1:5"));
+        always(never_splits, "LEASE=0 MEMBERS=0-3 0:leave:3:3 1.5:cut:2:20 15:leave:0:7 17:leave:1:5"));
 }
 
-TEST(ShortHistories, ARemovedMemberStopsForANewerSideThatHasNoSeed) {
-    const Outcome outcome =
-        play(parse_history("MEMBERS=1-3 LEASE=0 0:cut:2:13 1.5:start:4 11.5:crash:1:3 13:crash:3:3"));
-    EXPECT_TRUE(revives_nobody(outcome)) << outcome.log;
-    EXPECT_TRUE(has_logged(outcome, "cluster.split.searching"));
+TEST(ShortHistories, ARemovedMemberDoesNotGoOnBesideANewerSideThatHasNoSeed) {
+    EXPECT_TRUE(always(never_splits,
+                       "MEMBERS=1-3 EXPECT=4 LEASE=0 0:cut:2:13 1.5:start:4 11.5:crash:1:3 13:crash:3:3"));
 }
 
-TEST(ShortHistories, NoMemberIsRemovedEarlyByAMajorityThatItDoesNotKnow) {
-    EXPECT_TRUE(
-        holds(revives_nobody, "MEMBERS=1-3 0:leave:2:3 1.5:reject:3:18 13.5:leave:1:6.5 19:cut:2:10"));
+TEST(ShortHistories, ASecondCutAsTheFirstEndsLeavesOneCluster) {
+    EXPECT_TRUE(always(never_splits, "MEMBERS=1-3 0:leave:2:3 1.5:reject:3:18 13.5:leave:1:6.5 19:cut:2:10"));
     // Here the restarted node has the lowest address, and leads without having seen the isolation begin.
-    EXPECT_TRUE(
-        holds(revives_nobody, "MEMBERS=1-3 0:leave:1:3 1.5:reject:3:18 13.5:leave:2:6.5 19:cut:1:10"));
+    EXPECT_TRUE(always(never_splits, "MEMBERS=1-3 0:leave:1:3 1.5:reject:3:18 13.5:leave:2:6.5 19:cut:1:10"));
 }
 
 TEST(ShortHistories, ACrashedMemberIsRemovedEarlyAlthoughItsReplacementCameFirst) {
@@ -69,16 +51,17 @@ TEST(ShortHistories, ACrashedMemberIsRemovedEarlyAlthoughItsReplacementCameFirst
     EXPECT_LT(outcome.serves_after.value_or(Millis::max()), Millis{6000}) << outcome.log;
 }
 
-TEST(ShortHistories, OneOfTwoSidesRemainsWhenTheyMeet) {
+TEST(ShortHistories, ANodeThatReachesOnlySuccessorsAfterACutFormsNoSecondSide) {
     EXPECT_TRUE(
-        holds(heals_a_split, "MEMBERS=1-3 LEASE=0 0:leave:1:3 1.5:reject:3:18 18:leave:2:2 19:reject:1:10"));
-    EXPECT_TRUE(holds(heals_a_split, "MEMBERS=1-3 LEASE=0 0:cut:3:10 1:start:0 5:leave:1,2:5.5 10:cut:0:15"));
+        always(never_splits, "MEMBERS=1-3 LEASE=0 0:leave:1:3 1.5:reject:3:18 18:leave:2:2 19:reject:1:10"));
+    EXPECT_TRUE(always(never_splits,
+                       "MEMBERS=1-3 EXPECT=4 LEASE=0 0:cut:3:10 1:start:0 5:leave:1,2:5.5 10:cut:0:15"));
 }
 
-TEST(ShortHistories, OneSideRemainsAfterANodeThatWasCutOffWhileJoiningHasGoneOn) {
-    const Outcome outcome = play(parse_history(
-        "MEMBERS=1-3 LEASE=0 0:start:4 0.001:cut:4:15 1:leave:2:1 9:leave:1,3:5.5 14:cut:2:15"));
-    EXPECT_TRUE(heals_a_split(outcome)) << outcome.log;
+TEST(ShortHistories, ANodeThatWasCutOffWhileJoiningFormsNoSecondSide) {
+    EXPECT_TRUE(always(
+        never_splits,
+        "MEMBERS=1-3 EXPECT=4 LEASE=0 0:start:4 0.001:cut:4:15 1:leave:2:1 9:leave:1,3:5.5 14:cut:2:15"));
 }
 
 TEST(ShortHistories, TheClusterFormsAgainAfterALossDuringARestartAndAThirdFault) {
@@ -88,12 +71,12 @@ TEST(ShortHistories, TheClusterFormsAgainAfterALossDuringARestartAndAThirdFault)
 }
 
 TEST(ShortHistories, TwoSidesOnlyRaiseTheAlarmIfYieldingIsOff) {
-    const Outcome outcome =
-        play(parse_history("MEMBERS=1-3 LEASE=0 0:leave:1:3 1.5:reject:3:18 18:leave:2:2 19:reject:1:10"),
-             {.configure = [](std::size_t, RemoteAdapterConfig& config) {
-                 config.daemon.cluster.yield_to_older_cluster = false;
-             }});
+    const Outcome outcome = play(parse_history("LEASE=0 0:cut:0:30 6:down:1,2:0"),
+                                 {.configure = [](std::size_t, RemoteAdapterConfig& config) {
+                                     config.daemon.cluster.yield_to_older_cluster = false;
+                                 }});
     EXPECT_TRUE(outcome.stays_split);
+    EXPECT_TRUE(outcome.had_calm_sides);
     EXPECT_TRUE(has_logged(outcome, "cluster.split.detected"));
 }
 
@@ -106,29 +89,29 @@ TEST(ShortHistories, TheSideThatOutlastsAnOperatorsDownsCanWriteEveryKey) {
 }
 
 TEST(ShortHistories, SidesThatHaveRemovedEachOtherCountANewcomerAtTheAddressOfASeed) {
-    EXPECT_TRUE(holds(ends_as_one, "0:cut:0:30 6:down:1,2:0 15:leave:2:3"));
+    EXPECT_TRUE(always(ends_as_one, "0:cut:0:30 6:down:1,2:0 15:leave:2:3"));
 }
 
 TEST(ShortHistories, SidesThatHaveRemovedEachOtherCountANodeThatJoinedBeforeTheRemoval) {
     // That node has quarantined the isolated one, which has never heard of it.
-    EXPECT_TRUE(holds(ends_as_one, "0:cut:0:30 0.1:start:4 6:down:1,2:0 15:crash:2"));
-    EXPECT_TRUE(holds(ends_as_one, "0:cut:0:30 0.1:start:4 6:down:1,2:0 15:leave:2"));
+    EXPECT_TRUE(always(ends_as_one, "0:cut:0:30 0.1:start:4 6:down:1,2:0 15:crash:2"));
+    EXPECT_TRUE(always(ends_as_one, "0:cut:0:30 0.1:start:4 6:down:1,2:0 15:leave:2"));
 }
 
 TEST(ShortHistories, ASideThatShrinksWhileTheOtherYieldsToItStays) {
-    EXPECT_TRUE(holds(ends_as_one, "0:reject:0:30 6:down:1,2:0 30.5:leave:2"));
-    EXPECT_TRUE(holds(ends_as_one, "0:reject:0:30 6:down:1,2:0 15:leave:2:3 30.5:leave:2"));
+    EXPECT_TRUE(always(ends_as_one, "0:reject:0:30 6:down:1,2:0 30.5:leave:2"));
+    EXPECT_TRUE(always(ends_as_one, "0:reject:0:30 6:down:1,2:0 15:leave:2:3 30.5:leave:2"));
 }
 
 TEST(ShortHistories, ASideThatHasShrunkJustBeforeTheMeetingYields) {
-    EXPECT_TRUE(holds(ends_as_one, "0:reject:0:30 6:down:1,2:0 28:leave:2"));
+    EXPECT_TRUE(always(ends_as_one, "0:reject:0:30 6:down:1,2:0 28:leave:2"));
 }
 
 TEST(ShortHistories, TheSmallerSideYieldsAlthoughItKeepsLosingAMember) {
     // The restarts outlast the time for which a second owner is excused.
     std::string history = "MEMBERS=0-4 0:cut:3,4:30 6:down:0,1,2:3";
     for (int at = 24; at < 52; at += 4) history += ' ' + std::to_string(at) + ":leave:4:1";
-    EXPECT_TRUE(holds(ends_as_one, history));
+    EXPECT_TRUE(always(ends_as_one, history));
 }
 
 TEST(ShortHistories, ASecondOwnerIsNotExcusedOnceTheSidesCanReachEachOther) {
@@ -157,15 +140,15 @@ TEST(ShortHistories, ANodeThatWouldNotStartAgainNamesTheElectorThatItWaitsFor) {
 }
 
 TEST(ShortHistories, NoNodeWaitsForEverForAnElectorThatItsGossipNeverHad) {
-    EXPECT_TRUE(holds(is_safe, "0:off:0:31 30:pause:2:8 35:crash:0,1:1"));
+    EXPECT_TRUE(always(is_safe, "0:off:0:31 30:pause:2:8 35:crash:0,1:1"));
 }
 
 TEST(ShortHistories, RestartedNodesFormNoClusterBesideALoneSurvivor) {
-    EXPECT_TRUE(holds(revives_nobody, "0:leave:0:12 5:leave:1:7 10:cut:2:90"));
+    EXPECT_TRUE(always(never_splits, "0:leave:0:12 5:leave:1:7 10:cut:2:90"));
 }
 
 TEST(ShortHistories, ALastMemberThatWakesFromAPauseIsNoSecondOwner) {
-    EXPECT_TRUE(holds(revives_nobody, "0:leave:0:12 5:leave:1:7 10:pause:2:60 69:cut:0:40 69:crash:1:1"));
+    EXPECT_TRUE(always(never_splits, "0:leave:0:12 5:leave:1:7 10:pause:2:60 69:cut:0:40 69:crash:1:1"));
 }
 
 } // namespace

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// muster-histories plays one history with its log, or the enumeration (test-suite.md, Short histories).
+// muster-histories plays one history with its log, or many (test-suite.md, Short histories).
 #include "batch.hpp"
 #include "enumeration.hpp"
+#include "families.hpp"
 #include "player.hpp"
 #include <algorithm>
 #include <array>
@@ -18,15 +19,23 @@ namespace {
 
 constexpr std::string_view usage = R"(Usage: muster-histories [--debug] [SETTING].. EVENT..
        muster-histories --enumerate [OPTION].. [SEED=N] [FAILOVER_MS=N]
+       muster-histories --random N [--family moving|outages] [--nodes N] [--folders] [OPTION].. [SEED=N]
+       muster-histories --doubles [--nodes N] [--folders] [OPTION].. [SEED=N]
 
   EVENT       AT:KIND:MACHINES[:SECONDS], such as 1.5:cut:0,2:13
               AT:down:MACHINES:BY, where the machine BY takes an operator's commands
   KIND        leave, crash, off, start, pause, cut or reject
-  SETTING     MEMBERS=0-2, LEASE=0 (no shards), FAILOVER_MS=N or SEED=N
+              wipe, full, read-only, hang or slow, which happen to a disk
+  SETTING     MEMBERS=0-2, SEEDS=0-2, EAST=3-5 (a second data center), FOLDERS=0-2,
+              LEASE=0 (no shards), SHARDS=N, EXPECT=N (bootstrap-expect after time 0),
+              DISCOVERY=1 (2: with bootstrap-expect=all), DELAY_MS=N, FAILOVER_MS=N or SEED=N
+  --random N  draw N histories, of both families and of 3 to 5 nodes by default
+  --doubles   play two events, of which one keeps a machine off for good
+  --folders   give the machines folders; random histories then have disk faults
   --debug     include debug records in the log
-  --every N   play one history in N
-  --events N  play only histories of up to N events
-  --with KIND play only histories that have such an event, such as down
+  --every N   enumerate one history in N
+  --events N  enumerate only histories of up to N events
+  --with KIND enumerate only histories that have such an event, such as down
   --jobs N    play N histories at a time
   --verbose   also print the histories that pass
   --list      print the histories, and play none
@@ -35,9 +44,12 @@ constexpr std::string_view usage = R"(Usage: muster-histories [--debug] [SETTING
 struct Arguments {
     History history;
     EnumerationOptions enumeration;
+    FamilyOptions families;
+    std::size_t random_count = 0;
     std::size_t jobs = 1;
     LogLevel log_level = LogLevel::Info;
     bool enumerates = false;
+    bool plays_doubles = false;
     bool is_verbose = false;
     bool only_lists = false;
 };
@@ -54,6 +66,16 @@ Arguments parse_arguments(const std::vector<std::string>& words) {
         };
         if (word == "--enumerate")
             arguments.enumerates = true;
+        else if (word == "--random")
+            arguments.random_count = take_count();
+        else if (word == "--doubles")
+            arguments.plays_doubles = true;
+        else if (word == "--family")
+            arguments.families.family = parse_family(++i < words.size() ? words[i] : "");
+        else if (word == "--nodes")
+            arguments.families.nodes = take_count();
+        else if (word == "--folders")
+            arguments.families.has_folders = true;
         else if (word == "--every")
             arguments.enumeration.every = take_count();
         else if (word == "--events")
@@ -72,21 +94,31 @@ Arguments parse_arguments(const std::vector<std::string>& words) {
             history += word + ' ';
     }
     arguments.history = parse_history(history);
-    if (arguments.enumerates != arguments.history.events.empty())
-        throw std::invalid_argument{"give either events or --enumerate"};
+    const std::array sources{!arguments.history.events.empty(), arguments.enumerates,
+                             arguments.random_count != 0, arguments.plays_doubles};
+    if (std::ranges::count(sources, true) != 1)
+        throw std::invalid_argument{"give either events, --enumerate, --random or --doubles"};
+    arguments.families.seed = arguments.history.setup.seed;
     arguments.enumeration.seed = arguments.history.setup.seed;
     arguments.enumeration.failover_after = arguments.history.setup.failover_after;
     return arguments;
 }
 
-/// guarantees.md promises that a second cluster needs more than three events, each on one machine, or an
-/// operator's mistake.
+bool has_lasting_fault(const History& history) {
+    return std::ranges::any_of(history.events, [](const Event& event) {
+        return !event.length && event.kind != Kind::Start && event.kind != Kind::Down &&
+               event.kind != Kind::Wipe;
+    });
+}
+
+/// Only an operator's mistake may make two sides, and only a lasting fault may keep the cluster down. Notes
+/// may form a cluster beside a frozen member, which is Up until it has woken and missed the others.
 bool passes(const History& history, const Outcome& outcome) {
-    std::size_t events = 0;
-    for (const Event& event : history.events) events += event.machines.size();
-    const bool may_have_two_sides = events > 3 || has_kind(history, Kind::Down);
-    return outcome.has_recovered() && outcome.had_single_owners() &&
-           (may_have_two_sides || !outcome.had_two_sides);
+    if (has_kind(history, Kind::Down)) return outcome.has_recovered() && outcome.had_single_owners();
+    if (outcome.had_second_cluster() || (outcome.had_two_sides && history.setup.folders.empty()))
+        return false;
+    return outcome.has_recovered() ||
+           (outcome.stays_down && !outcome.has_lost_write && has_lasting_fault(history));
 }
 
 struct Finding {
@@ -94,6 +126,7 @@ struct Finding {
     bool (*applies)(const Outcome&);
 };
 constexpr std::array findings{
+    Finding{"second-cluster", [](const Outcome& outcome) { return outcome.had_second_cluster(); }},
     Finding{"split", [](const Outcome& outcome) { return outcome.stays_split; }},
     Finding{"stays-down", [](const Outcome& outcome) { return outcome.stays_down; }},
     Finding{"unwritable", [](const Outcome& outcome) { return outcome.has_unwritable_key; }},
@@ -103,6 +136,7 @@ constexpr std::array findings{
     Finding{"stale-owner", [](const Outcome& outcome) { return outcome.had_stale_owner; }},
     Finding{"revived", [](const Outcome& outcome) { return outcome.had_revival; }},
     Finding{"two-sides", [](const Outcome& outcome) { return outcome.had_two_sides; }},
+    Finding{"calm-sides", [](const Outcome& outcome) { return outcome.had_calm_sides; }},
     Finding{"no-member", [](const Outcome& outcome) { return outcome.had_no_member; }},
 };
 
@@ -150,8 +184,17 @@ bool summarize(std::span<const History> histories, std::span<const Score> scores
     return passed == histories.size();
 }
 
-bool play_enumeration(const Arguments& arguments) {
-    const std::vector<History> histories = enumerate_histories(arguments.enumeration);
+std::vector<History> histories_of(const Arguments& arguments) {
+    if (arguments.enumerates) return enumerate_histories(arguments.enumeration);
+    std::vector<History> histories = arguments.plays_doubles
+                                         ? double_events(arguments.families)
+                                         : draw_histories(arguments.random_count, arguments.families);
+    std::ranges::sort(histories);
+    return histories;
+}
+
+bool play_many(const Arguments& arguments) {
+    const std::vector<History> histories = histories_of(arguments);
     if (arguments.only_lists) {
         for (const History& history : histories) std::cout << to_text(history) << '\n';
         return true;
@@ -166,7 +209,7 @@ bool play_enumeration(const Arguments& arguments) {
 
         if (!score.has_passed || arguments.is_verbose) print_outcome(history, outcome);
         // tests/run takes a silent program for hung.
-        if ((index + 1) % 1000 == 0)
+        if ((index + 1) % 250 == 0)
             std::cerr << "history " + std::to_string(index + 1) + " of " + std::to_string(histories.size()) +
                              '\n';
     });
@@ -187,7 +230,7 @@ int main(int argc, char** argv) {
     using namespace muster::histories;
     try {
         const Arguments arguments = parse_arguments({argv + 1, argv + argc});
-        return (arguments.enumerates ? play_enumeration(arguments) : play_one(arguments)) ? 0 : 1;
+        return (arguments.history.events.empty() ? play_many(arguments) : play_one(arguments)) ? 0 : 1;
     } catch (const std::invalid_argument& error) {
         std::cerr << "muster-histories: " << error.what() << "\n\n" << usage;
         return 2;

@@ -7,15 +7,30 @@
 namespace muster::histories {
 namespace {
 
+/// A node that has just been cut off, or has just woken, needs some seconds to miss its members.
+constexpr std::chrono::seconds calm_sides_max{6};
+
 bool is_up(const DaemonSnapshot& view) {
     const MemberStatus status = view.self_status();
     return status == MemberStatus::Up || status == MemberStatus::Leaving;
 }
 
+bool share_data_center(const DaemonSnapshot& a, const DaemonSnapshot& b) {
+    return a.state->self_data_center == b.state->self_data_center;
+}
+
+bool misses_nobody(const DaemonSnapshot& view) {
+    return std::ranges::all_of(view.members(), [&](const Member& member) {
+        return !view.state->is_own_dc(member) ||
+               view.state->latest().reachability().is_reachable(member.unique_address());
+    });
+}
+
 bool has_disjoint_pair(const std::vector<DaemonSnapshot>& views) {
     for (auto a = views.begin(); a != views.end(); ++a)
         for (auto b = views.begin(); b != a; ++b)
-            if (!a->state->latest().has_member(b->self()) && !b->state->latest().has_member(a->self()))
+            if (share_data_center(*a, *b) && !a->state->latest().has_member(b->self()) &&
+                !b->state->latest().has_member(a->self()))
                 return true;
     return false;
 }
@@ -26,7 +41,8 @@ bool leads_beside_another_side(sim::World& world, const DaemonSnapshot& view) {
     return view.state->leader() == view.self() &&
            std::ranges::any_of(world.running(), [&](std::size_t machine) {
                const DaemonSnapshot other = world[machine].snapshot();
-               return is_up(other) && !gossip.has_member(other.self()) && !gossip.is_tombstoned(other.self());
+               return is_up(other) && share_data_center(view, other) && !gossip.has_member(other.self()) &&
+                      !gossip.is_tombstoned(other.self());
            });
 }
 
@@ -54,9 +70,19 @@ void MembershipWatch::on_event(const sim::World::Node& observer, const ClusterEv
 }
 
 void MembershipWatch::sample() {
-    for (std::size_t machine = 0; machine < world_.size(); ++machine)
-        if (world_[machine].running() && is_up(world_[machine].snapshot())) return;
-    if (!std::exchange(outcome_.had_no_member, true)) journal_.note("no member is left");
+    bool has_member = false;
+    std::vector<DaemonSnapshot> calm;
+    for (const std::size_t machine : world_.running()) {
+        DaemonSnapshot view = world_[machine].snapshot();
+        if (!is_up(view)) continue;
+        has_member = has_member || !has_machine(east_, machine);
+        if (!world_[machine].is_frozen() && misses_nobody(view)) calm.push_back(std::move(view));
+    }
+    if (!has_member && !std::exchange(outcome_.had_no_member, true)) journal_.note("no member is left");
+
+    calm_sides_for_ = has_disjoint_pair(calm) ? calm_sides_for_ + sample_interval : Millis{};
+    if (calm_sides_for_ > calm_sides_max && !std::exchange(outcome_.had_calm_sides, true))
+        journal_.note("two sides are calm:" + views());
 }
 
 bool MembershipWatch::is_split() const {
@@ -72,7 +98,8 @@ std::string MembershipWatch::views() const {
         const DaemonSnapshot view = world_[machine].snapshot();
         text += ' ' + name_of(world_[machine]) + '[';
         for (const Member& member : view.members()) {
-            text += ' ' + std::to_string(world_.find(member.address()).value()) + ':';
+            const std::optional<std::size_t> host = world_.find(member.address());
+            text += ' ' + (host ? std::to_string(*host) : member.address().to_string()) + ':';
             text += to_string(member.status());
             if (!view.state->latest().reachability().is_reachable(member.unique_address())) text += '?';
         }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// MembershipWatch compares the views of all nodes, and records revivals and the end of the cluster
-/// in an Outcome. The simulator's checker would end the run at the first split, before the sides can meet.
+/// MembershipWatch compares the views of all nodes, and records revivals, sides and the end of the
+/// cluster in an Outcome. The simulator's checker would end the run at the first split, before the sides can
+/// meet.
 #include "journal.hpp"
 #include "outcome.hpp"
 #include <map>
@@ -10,13 +11,14 @@ namespace muster::histories {
 
 class MembershipWatch {
 public:
-    MembershipWatch(sim::World& world, Journal& journal, Outcome& outcome)
-        : world_(world), journal_(journal), outcome_(outcome) {}
+    /// `east` are the machines of the second data center.
+    MembershipWatch(sim::World& world, Journal& journal, Outcome& outcome, Machines east)
+        : world_(world), journal_(journal), outcome_(outcome), east_(std::move(east)) {}
 
     /// Call it when a node starts, and keep the handle until that node ends.
     SubscriptionHandle follow(sim::World::Node& node);
     void sample();
-    /// Whether two Up nodes do not have each other as members.
+    /// Whether two Up nodes of a data center do not have each other as members.
     bool is_split() const;
     /// The members of each node. A question mark follows an unreachable one.
     std::string views() const;
@@ -27,6 +29,8 @@ private:
     sim::World& world_;
     Journal& journal_;
     Outcome& outcome_;
+    Machines east_;
+    Millis calm_sides_for_{}; ///< without a break, until now
     std::map<UniqueAddress, Instant> started_at_;
     std::map<UniqueAddress, Instant> removed_at_; ///< without graceful leaves
 };

@@ -15,8 +15,11 @@ struct Outcome {
     bool had_stale_owner = false; ///< a shard ran with its old token after a later begin elsewhere
     bool had_revival = false;     ///< a removed node saw a node become Up that started after the removal
     bool had_two_sides = false;   ///< a side gained a member beside an Up node that it had never known
-    bool had_no_member = false;   ///< at some moment no node was Up or Leaving
-    bool has_lost_write = false;  ///< an entity lacked a change that had been acknowledged
+    /// For over 6 s, two Up nodes of a data center did not know each other, and neither missed a member.
+    bool had_calm_sides = false;
+    bool had_no_member = false;      ///< at some moment no node of the first data center was Up or Leaving
+    bool has_lost_write = false;     ///< an entity lacked a change that had been acknowledged
+    std::size_t unordered_stops = 0; ///< how often a node stopped although no event had told it to
 
     // At its end. Exactly one of the first three is set.
     /// From the end of the last event until all nodes are Up in one cluster, which runs every shard.
@@ -30,6 +33,7 @@ struct Outcome {
     /// Whether one cluster serves in the end, has every acknowledged change, and can write every key.
     bool has_recovered() const { return serves_after && !has_unwritable_key && !has_lost_write; }
     bool had_single_owners() const { return second_owner_for == Millis{} && !had_stale_owner; }
+    bool had_second_cluster() const { return !had_single_owners() || had_calm_sides || stays_split; }
 };
 
 } // namespace muster::histories

@@ -2,6 +2,7 @@
 #include "player.hpp"
 
 #include <algorithm>
+#include <muster/node/discovery.hpp>
 #include <stdexcept>
 
 namespace muster::histories {
@@ -14,13 +15,45 @@ constexpr std::chrono::hours endless{24 * 365};
 /// From the end of an isolation until one of two sides has yielded. A dial that began during a cut has to
 /// time out, and the next one may wait for backoff-max.
 constexpr std::chrono::seconds sides_meet_within{15};
+constexpr std::chrono::seconds slow_disk_delay{1};
+
+/// Lists the first members, and every other machine from its first start on.
+class MachineList final : public Discovery {
+public:
+    MachineList(const sim::World& world, const ClusterSetup& setup) : world_(world), setup_(setup) {}
+
+    std::string name() const override { return "machines"; }
+    DiscoveryCoverage node_coverage() const noexcept override {
+        return setup_.contacts == Contacts::DiscoveryExpectingAll ? DiscoveryCoverage::CompleteAndCurrent
+                                                                  : DiscoveryCoverage::Partial;
+    }
+    net::Task<Nodes> lookup(net::Runtime&, Address, Instant) override {
+        std::vector<DiscoveredNode> nodes;
+        for (std::size_t machine = 0; machine < world_.size(); ++machine)
+            if (const sim::World::Node& node = world_[machine];
+                node.lives > 0 || has_machine(setup_.members, machine))
+                nodes.push_back({node.address.host.value(), node.address.port.value()});
+        co_return nodes;
+    }
+
+private:
+    const sim::World& world_;
+    const ClusterSetup& setup_;
+};
+
+sim::DiskState disk_state_of(Kind kind) {
+    if (kind == Kind::Full) return sim::DiskState::Full;
+    if (kind == Kind::ReadOnly) return sim::DiskState::ReadOnly;
+    return kind == Kind::Hang ? sim::DiskState::Hung : sim::DiskState::Healthy;
+}
 
 } // namespace
 
 Player::Player(ClusterSetup setup, PlayOptions options)
     : setup_(std::move(setup)), options_(std::move(options)) {
     if (setup_.has_shards)
-        counters_.emplace(world_, journal_, outcome_, shards_per_member * setup_.members.size());
+        counters_.emplace(world_, journal_, outcome_,
+                          setup_.shards.value_or(shards_per_member * setup_.members.size()));
     for (const std::size_t machine : setup_.members) supervisor_.start(machine);
     if (!world_.run_until_agreed(options_.recovery_max))
         throw std::runtime_error{"no cluster has formed: " + world_.disagreement()};
@@ -28,6 +61,7 @@ Player::Player(ClusterSetup setup, PlayOptions options)
     // The seed also shifts the events against the nodes' periodic timers.
     const Millis phase{world_.network().random().below(1000)};
     origin_ = world_.began() + std::chrono::ceil<Millis>(world_.elapsed()) + warm_up + phase;
+    has_formed_ = true;
     keep_sampling();
     advance_to({});
 }
@@ -45,6 +79,8 @@ sim::WorldOptions Player::world_options() {
     options.application = [this](std::size_t machine, ClusterRemoteAdapter&) {
         return start_application(world_[machine]);
     };
+    if (setup_.delay != Millis{})
+        options.links.delay = {sim::DelayDistribution::Shape::Uniform, setup_.delay / 2, setup_.delay};
     options.log_level = options_.log_level;
     options.log_lines_max = 100'000;
     options.keep_events = false;
@@ -55,9 +91,19 @@ sim::WorldOptions Player::world_options() {
 
 void Player::configure(std::size_t machine, RemoteAdapterConfig& config) const {
     DaemonConfig& daemon = config.daemon;
-    daemon.cluster.seed_nodes.clear();
-    for (const std::size_t seed : setup_.members) daemon.cluster.seed_nodes.push_back(world_[seed].address);
-    daemon.cluster.bootstrap_expect = setup_.members.size();
+    ClusterSettings& cluster = daemon.cluster;
+    cluster.seed_nodes.clear();
+    if (setup_.contacts == Contacts::Seeds) {
+        for (const std::size_t seed : setup_.seeds.empty() ? setup_.members : setup_.seeds)
+            cluster.seed_nodes.push_back(world_[seed].address);
+    } else {
+        daemon.discovery = std::make_shared<MachineList>(world_, setup_);
+    }
+    cluster.bootstrap_expect = has_formed_ && setup_.expected ? *setup_.expected : setup_.members.size();
+    cluster.bootstrap_expect_all = setup_.contacts == Contacts::DiscoveryExpectingAll;
+    if (cluster.bootstrap_expect_all) cluster.bootstrap_expect = 0;
+    if (has_machine(setup_.east, machine)) cluster.multi_dc.self_data_center = "east";
+    if (has_machine(setup_.folders, machine)) daemon.state_directory = "state";
     daemon.former_cluster = supervisor_.former_cluster(machine);
     if (setup_.failover_after) daemon.sbr->failover_after = *setup_.failover_after;
     if (options_.configure) options_.configure(machine, config);
@@ -72,7 +118,9 @@ std::shared_ptr<void> Player::start_application(sim::World::Node& node) {
 
     auto application = std::make_shared<std::pair<SubscriptionHandle, std::shared_ptr<void>>>();
     application->first = membership_.follow(node);
-    if (counters_) application->second = counters_->host_on(node);
+    if (counters_ && !has_machine(setup_.east, node.index)) application->second = counters_->host_on(node);
+    if (has_formed_ && !std::exchange(is_sampling_, true))
+        world_.after(sample_interval, [this] { keep_sampling(); });
     return application;
 }
 
@@ -80,7 +128,8 @@ void Player::keep_sampling() {
     membership_.sample();
     if (counters_)
         counters_->sample(has_downed_ && world_.now() < origin_ + isolations_end_ + sides_meet_within);
-    world_.after(sample_interval, [this] { keep_sampling(); });
+    is_sampling_ = !world_.running().empty();
+    if (is_sampling_) world_.after(sample_interval, [this] { keep_sampling(); });
 }
 
 void Player::advance_to(Millis time) {
@@ -105,9 +154,27 @@ void Player::apply(const Event& event) {
             supervisor_.start(machine);
         else if (event.kind == Kind::Pause)
             world_.pause(machine, event.length.value_or(endless));
-        else
+        else if (event.kind == Kind::Leave || event.kind == Kind::Crash || event.kind == Kind::Off)
             supervisor_.stop(machine, event.kind, event.length);
+        else if (event.kind == Kind::Wipe)
+            world_.wipe_disk(machine);
+        else
+            break_disk(machine, event);
     }
+}
+
+/// A fault replaces the one that the disk has.
+void Player::break_disk(std::size_t machine, const Event& event) {
+    world_.set_disk(machine, disk_state_of(event.kind));
+    world_.set_disk_delay(machine, event.kind == Kind::Slow ? Duration{slow_disk_delay} : Duration{});
+    const std::size_t fault = ++disk_faults_[machine];
+    if (!event.length) return;
+    world_.after(*event.length, [this, machine, fault] {
+        if (disk_faults_[machine] != fault) return;
+        journal_.note("the disk of machine " + std::to_string(machine) + " works again");
+        world_.set_disk(machine, sim::DiskState::Healthy);
+        world_.set_disk_delay(machine, {});
+    });
 }
 
 void Player::down(const Event& event) {
@@ -128,7 +195,7 @@ void Player::set_isolated(const Event& event, bool is_isolated) {
         world_.links().set(from, to, {.rejected = firewalls > 0});
     };
     for (std::size_t outside = 0; outside < world_.size(); ++outside) {
-        if (std::ranges::count(event.machines, outside) != 0) continue;
+        if (has_machine(event.machines, outside)) continue;
         for (const std::size_t inside : event.machines) {
             set_direction(world_.host(inside), world_.host(outside));
             set_direction(world_.host(outside), world_.host(inside));
@@ -163,6 +230,8 @@ Outcome Player::finish() {
     outcome_.stays_down = !outcome_.serves_after && !membership_.is_split();
     outcome_.has_unwritable_key =
         outcome_.serves_after && counters_ && !counters_->write_every_key(options_.recovery_max);
+
+    outcome_.unordered_stops = supervisor_.unordered_stops();
 
     journal_.note("the history ends:" + membership_.views());
     outcome_.log = journal_.text_since(origin_);

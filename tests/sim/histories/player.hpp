@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Player plays a history on simulated nodes with the README's settings: the defaults, the first
-/// members as seeds, and their number as bootstrap-expect. The same history always gives the same run.
+/// Player plays a history on simulated nodes with the README's settings, unless its setup has others:
+/// the defaults, the first members as seeds, and their number as bootstrap-expect. The same history always
+/// gives the same run.
 ///
 /// Most tests only call play(). A test that acts on a node between two events drives a Player itself.
 #include "journal.hpp"
@@ -38,6 +39,8 @@ public:
     /// Runs until all events have ended, and the cluster is stable or has missed its time.
     Outcome finish();
 
+    /// The history's time.
+    Millis now() const { return std::chrono::floor<Millis>(world_.now() - origin_); }
     sim::World& world() { return world_; }
 
 private:
@@ -47,6 +50,7 @@ private:
     void keep_sampling();
     void down(const Event& event);
     void set_isolated(const Event& event, bool is_isolated);
+    void break_disk(std::size_t machine, const Event& event);
     bool serves() const;
     std::optional<Millis> await_stable_service();
 
@@ -56,13 +60,16 @@ private:
     sim::World world_{world_options()};
     Journal journal_{world_};
     ProcessSupervisor supervisor_{world_};
-    MembershipWatch membership_{world_, journal_, outcome_};
+    MembershipWatch membership_{world_, journal_, outcome_, setup_.east};
     std::optional<StoredCounters> counters_;
     std::map<std::pair<sim::HostId, sim::HostId>, int> firewalls_; ///< how many reject each direction
+    std::map<std::size_t, std::size_t> disk_faults_;               ///< how many each machine has had
     Instant origin_{};
-    Millis last_end_{};       ///< of the events so far
-    Millis isolations_end_{}; ///< of the cuts, firewalls and pauses so far
-    bool has_downed_ = false; ///< during an isolation
+    bool has_formed_ = false;
+    bool is_sampling_ = false; ///< not while no node runs, so that a long outage costs nothing
+    Millis last_end_{};        ///< of the events so far
+    Millis isolations_end_{};  ///< of the cuts, firewalls and pauses so far
+    bool has_downed_ = false;  ///< during an isolation
 };
 
 Outcome play(const History& history, PlayOptions options = {});

@@ -72,6 +72,7 @@ void ProcessSupervisor::on_stopped(std::size_t machine) {
     Service& service = services_[machine];
     if (service.state == State::Leaving) return begin_downtime(machine);
 
+    ++unordered_stops_;
     service.former_cluster = NodeInternals{world_[machine].daemon()}.former_cluster();
     if (!service.former_cluster || world_.now() - service.started_at >= back_off_resets_after)
         service.rejoins_in_a_row = 0;

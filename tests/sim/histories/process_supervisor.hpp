@@ -25,6 +25,8 @@ public:
     bool has_pending_orders() const;
     /// Whether every node runs that is meant to.
     bool are_all_running() const;
+    /// How often a node has stopped without a stop().
+    std::size_t unordered_stops() const { return unordered_stops_; }
 
 private:
     enum class State : std::uint8_t { Absent, Running, Leaving, InDowntime, Recovering };
@@ -43,6 +45,7 @@ private:
 
     sim::World& world_;
     std::vector<Service> services_; ///< by machine
+    std::size_t unordered_stops_ = 0;
 };
 
 } // namespace muster::histories

@@ -2,7 +2,7 @@
 // The ways to a second cluster in guarantees.md that need an operator, a wrong discovery source or other
 // settings. In each history two clusters run the same shards, and they end as one when they meet.
 #include "../../support/own_majority.hpp"
-#include "player.hpp"
+#include "expectations.hpp"
 #include <gtest/gtest.h>
 #include <muster/node/discovery.hpp>
 
@@ -14,10 +14,6 @@ using namespace std::chrono_literals;
 testing::AssertionResult heals_two_clusters(const Outcome& outcome) {
     if (outcome.second_owner_for > Millis{} && outcome.has_recovered()) return testing::AssertionSuccess();
     return testing::AssertionFailure() << outcome.log;
-}
-
-void apply_all(Player& player, std::string_view events) {
-    for (const Event& event : parse_history(events).events) player.apply(event);
 }
 
 TEST(SecondCluster, FormsIfAnOperatorConfirmsThatTheOtherSideOfACutIsOff) {

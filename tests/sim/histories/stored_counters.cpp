@@ -33,6 +33,7 @@ struct StoredCounters::Host {
 std::shared_ptr<void> StoredCounters::host_on(sim::World::Node& node) {
     DurableActorOptions options{
         .name = "counters", .count = shards_.size(), .store = database_.another_client()};
+    if (shards_.size() == 1) options.placement = ShardPlacement::Sticky;
     auto host = std::make_shared<Host>(
         Host{name_of(node), Actors<StoredCounter>::start(node.daemon(), std::move(options)).value(),
              std::vector<Host::Tenure>(shards_.size())});
@@ -93,9 +94,9 @@ bool StoredCounters::write_every_key(Duration limit) {
             return shards_[shard].acknowledged > before;
         };
         do {
-            const Machines running = world_.running();
-            if (running.empty() || world_.now() >= deadline) return false;
-            increment(*hosts_[running.front()].lock(), shard);
+            const auto host = std::ranges::find_if(hosts_, [](const auto& one) { return !one.expired(); });
+            if (host == hosts_.end() || world_.now() >= deadline) return false;
+            increment(*host->lock(), shard);
         } while (!world_.run_until(is_written, std::chrono::seconds{1}));
     }
     return true;
