@@ -46,7 +46,10 @@ public:
         begin([note](NoteFolder& folder) { return folder.write(note); }, {}, std::move(done));
     }
     void erase(UniqueFunction<void(result<void>)> done) override {
-        begin([](NoteFolder& folder) { return folder.erase(); }, {}, std::move(done));
+        auto report = [done = std::move(done)](result<void> ok) mutable {
+            done(NoteFolder::is_used_by_another_node(ok) ? result<void>{} : std::move(ok));
+        };
+        begin([](NoteFolder& folder) { return folder.erase(); }, {}, std::move(report));
     }
 
 private:
@@ -84,7 +87,7 @@ private:
 
     void finish(result<void> ok) {
         const Instant now = runtime_.monotonic_now();
-        if (!ok && ok.error() == Errc::address_in_use && now < patient_until_)
+        if (NoteFolder::is_used_by_another_node(ok) && now < patient_until_)
             runtime_.schedule(now + retry_interval, submission());
         else
             std::exchange(done_, {})(std::move(ok));

@@ -18,12 +18,13 @@ class NoteFile {
 public:
     virtual ~NoteFile() = default;
 
-    /// Nothing if there is no note. An error if the note is damaged or is a copy. While another node uses the
-    /// folder, every operation fails with Errc::address_in_use; a read first waits 2 s for that node's end.
+    /// Nothing if there is no note. An error if the note is damaged or is a copy, or if another node uses the
+    /// folder and does not end within 2 s.
     virtual void read(UniqueFunction<void(result<std::optional<ElectorNote>>)> done) = 0;
     /// After a success the note outlasts a power cut. Otherwise the disk has the old note or this one.
     virtual void write(const ElectorNote& note, UniqueFunction<void(result<void>)> done) = 0;
-    /// After a success no note is left, even after a power cut.
+    /// After a success no note is left, even after a power cut. While another node uses the folder, this one
+    /// has no note to erase, and succeeds. So nodes that inherit one $STATE_DIRECTORY still bootstrap.
     virtual void erase(UniqueFunction<void(result<void>)> done) = 0;
 };
 

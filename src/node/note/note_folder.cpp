@@ -20,6 +20,7 @@ namespace {
 constexpr const char* note_name = "electors.note";
 /// Never read, so a crash may leave it behind.
 constexpr const char* note_draft_name = "electors.note.new";
+constexpr const char* shared_folder_advice = "another node uses it: give each node its own state-directory";
 
 int open_folder(const std::filesystem::path& path) {
     return uninterrupted([&] { return ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); });
@@ -75,8 +76,10 @@ std::string NoteFolder::subject() const { return "state directory " + path_.stri
 
 std::string NoteFolder::note_path() const { return (path_ / note_name).string(); }
 
-Error NoteFolder::used_by_another_node() const {
-    return {Errc::address_in_use, subject(), "another node uses this folder: give each node its own", {}};
+Error NoteFolder::used_by_another_node() const { return from_errno(EBUSY, subject(), shared_folder_advice); }
+
+bool NoteFolder::is_used_by_another_node(const result<void>& outcome) noexcept {
+    return !outcome && outcome.error().advice == shared_folder_advice;
 }
 
 result<void> NoteFolder::lock() {

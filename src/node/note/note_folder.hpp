@@ -12,7 +12,7 @@
 namespace muster {
 
 /// A node's folder. The operations are those of NoteFile, but they block. Each takes the folder's flock
-/// unless this object has it, and keeps it until unlock(). Only write() creates anything.
+/// unless this object has it, and fails if another has it. Only write() creates anything.
 class NoteFolder {
 public:
     explicit NoteFolder(std::filesystem::path path) : path_(std::move(path)) {}
@@ -25,6 +25,7 @@ public:
     /// Any thread.
     std::string subject() const;
     Error used_by_another_node() const;
+    static bool is_used_by_another_node(const result<void>& outcome) noexcept;
 
 private:
     /// Errors: not_found if the folder is missing.
