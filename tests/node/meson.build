@@ -48,6 +48,10 @@ test('node', node_tests, protocol: 'gtest', priority: 10)
 test('outages', executable('muster-outage-tests', files('failing_dials_test.cpp', 'rejoin_test.cpp', 'cold_start_test.cpp'), objects: world_objects,
     cpp_args: test_args, override_options: test_units, dependencies: [node_world, muster_runtime, gtest, gmock, threads]),
   protocol: 'gtest', suite: ['node', 'long'])
+# Real folders and threads. It waits for the end of a read's patience.
+test('note-file', executable('muster-note-file-tests', files('note_file_test.cpp'), objects: muster_objects,
+    cpp_args: test_args, dependencies: [muster_node, muster_runtime, gtest, gmock, threads]),
+  protocol: 'gtest', suite: 'node')
 # The callbacks that refuse a coroutine: one compilation.
 test('callbacks-refused', find_program('refused/coroutines.py'), suite: ['node', 'long'],
   args: [meson.project_source_root() / 'include', files('refused/callbacks.cpp'), cpp.cmd_array(), '-std=c++20',

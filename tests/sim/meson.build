@@ -13,6 +13,7 @@ sim_world_test_sources = files(
   'cycles_test.cpp',
   'fair_queues_test.cpp',
   'data_centers_test.cpp',
+  'disk_test.cpp',
   'failover_test.cpp',
   'fleet_test.cpp',
   'metadata_scenario_test.cpp',
