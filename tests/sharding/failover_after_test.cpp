@@ -36,11 +36,11 @@ protected:
         world->start(0);
         world->start(1);
     }
-    void expect_node_2_to_forfeit() {
+    void expect_node_2_to_stop() {
         const OwnershipLease lease{at(2).daemon()};
         ASSERT_TRUE(world->run_until([&] { return lease.is_valid() || !at(2).running(); }, 15s));
         EXPECT_FALSE(lease.is_valid());
-        EXPECT_EQ(at(2).log->count("node.ownership.forfeited"), 1U);
+        EXPECT_FALSE(at(2).running());
     }
     void expect_node_2_to_stay() {
         world->run_for(30s);
@@ -183,7 +183,7 @@ TEST_F(FailoverAfter, ARemovedNodeNeverResumesThoughAllOthersRestartAndJoinIt) {
     ASSERT_TRUE(is_removed_within(2, 3s));
     world->run_for(2s);
     restart_majority(1s);
-    expect_node_2_to_forfeit();
+    expect_node_2_to_stop();
 }
 
 TEST_F(FailoverAfter, NorDoesOneThatWasPausedThroughItsRemoval) {
@@ -193,13 +193,13 @@ TEST_F(FailoverAfter, NorDoesOneThatWasPausedThroughItsRemoval) {
     ASSERT_TRUE(is_removed_within(2, 3s));
     world->run_for(2s);
     restart_majority(1s);
-    expect_node_2_to_forfeit();
+    expect_node_2_to_stop();
 }
 
-TEST_F(FailoverAfter, AMajorityThatRestartsWithinTheLeaseCostsNoFurtherMember) {
+TEST_F(FailoverAfter, TheRestStopsAlsoWhenAMajorityRestartsWithinTheLease) {
     start(3);
     restart_majority(200ms);
-    expect_node_2_to_stay();
+    EXPECT_TRUE(world->run_until([&] { return !at(2).running(); }, 15s));
 }
 
 TEST_F(FailoverAfter, AnOperatorCanKeepAMinority) {
@@ -212,11 +212,11 @@ TEST_F(FailoverAfter, AnOperatorCanKeepAMinority) {
     expect_node_2_to_stay();
 }
 
-TEST_F(FailoverAfter, WithoutItAMinoritySurvivesASlowRestartOfTheMajority) {
-    failover_after = crash_after = 0s; // each of them makes a node forfeit
+TEST_F(FailoverAfter, WithoutItAMinorityStopsTooWhenTheMajorityRestarts) {
+    failover_after = crash_after = 0s;
     form(3);
     restart_majority(7s);
-    expect_node_2_to_stay();
+    expect_node_2_to_stop();
 }
 
 TEST_F(FailoverAfter, RefusesWhatItCannotHonour) {

@@ -327,7 +327,7 @@ TEST_F(CrashAfter, ARemovedNodeNeverResumesThoughAllOthersRestartAndJoinIt) {
     const OwnershipLease lease{at(2).daemon()};
     ASSERT_TRUE(world->run_until([&] { return lease.is_valid() || !at(2).running(); }, 15s));
     EXPECT_FALSE(lease.is_valid());
-    EXPECT_EQ(at(2).log->count("node.ownership.forfeited"), 1U);
+    EXPECT_FALSE(at(2).running());
 }
 
 TEST_F(CrashAfter, OneOfTwoThatWasRemovedInAPauseNeverResumesThoughTheOtherRestartsAndJoinsIt) {
@@ -347,17 +347,16 @@ TEST_F(CrashAfter, OneOfTwoThatWasRemovedInAPauseNeverResumesThoughTheOtherResta
     const OwnershipLease lease{at(1).daemon()};
     ASSERT_TRUE(world->run_until([&] { return lease.is_valid() || !at(1).running(); }, 30s));
     EXPECT_FALSE(lease.is_valid());
-    EXPECT_EQ(at(1).log->count("node.ownership.forfeited"), 1U);
+    EXPECT_FALSE(at(1).running());
 }
 
-TEST_F(CrashAfter, OneOfTwoSurvivesACrashOfTheOtherThatIsBackWithinStableAfter) {
-    for (const Duration back_after : {1s, 10s, 19s}) {
+TEST_F(CrashAfter, OneOfTwoSurvivesACrashOfTheOtherThatIsBackWithinItsPromise) {
+    for (const Duration back_after : {1s, 10s, 16s}) {
         form(2);
         world->crash(0);
         world->run_for(back_after);
         world->start(0);
         expect_all_to_stay();
-        EXPECT_EQ(at(1).log->count("node.ownership.forfeited"), 0U);
     }
 }
 

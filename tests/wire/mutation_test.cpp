@@ -156,6 +156,27 @@ TEST(Mutation, AnElectorateOutOfOrderOrOutOfRangeIsRefused) {
     for (const SbrElectorateInfo& info : wrong) EXPECT_FALSE(decode_frame(Slice::copy_of(vote_with(info))));
 }
 
+TEST(Mutation, TheFieldsOfNotesFollowEvenTheFieldsThatAreNotSet) {
+    const auto decoded = []<class Message>(const Message& message) {
+        const Bytes body = body_of(encode_frame(ClusterMessage{message})->bytes());
+        return std::get<Message>(std::get<ClusterMessage>(decode_frame(Slice::copy_of(body)).value()));
+    };
+    const UniqueAddress from = samples::node(1);
+    const ElectorNote note{{5, 9}, 4, {{Uid{-1}, Uid{2}}, {Uid{2}}}, {Uid{2}}};
+    const auto query =
+        std::make_shared<const ClusterProbeQuery>(ClusterProbeQuery{.notes = NoteQuery::Erase});
+    EXPECT_EQ(decoded(ClusterProbe{from, 7, {}, query}).query->notes, NoteQuery::Erase);
+    for (const NoteReport& report : {NoteReport{}, NoteReport{note, true}}) {
+        const auto detail =
+            std::make_shared<const ClusterInfoDetail>(ClusterInfoDetail{.voters = {}, .notes = report});
+        EXPECT_EQ(decoded(ClusterInfo{from, from, 7, {}, detail}).detail->notes, report);
+    }
+    const auto terms =
+        std::make_shared<const BootstrapTerms>(BootstrapTerms{BootstrapRule::Forced, {}, true});
+    EXPECT_TRUE(decoded(BootstrapRequest{from, 1, terms}).terms->is_first_round);
+    EXPECT_EQ(*decoded(BootstrapCommit{from, from, 1, std::make_shared<const ElectorNote>(note)}).note, note);
+}
+
 TEST(Mutation, TheCountOfUnknownMembersFollowsEvenAnEmptyListOfAges) {
     const SbrElectorateInfo info{.id = {7, 8}, .unknown_to_silent = 2};
     VoteReply reply{samples::node(1), samples::node(2)};
