@@ -136,6 +136,26 @@ def bootstrap_forms_a_cluster_only_once_every_silent_node_is_confirmed_off(c):
     assert wait_until("the cached metrics expire", lambda: bootstraps(c, machines)) == 1
 
 
+@test
+def bootstrap_starts_a_data_center_that_waits_for_a_machine(c):
+    machines = east, west, off = free_addresses(3)
+    c.start(east, machines, "--dc", "east", *with_writes(c))
+    wait_until_silent(c, east, [west, off])
+    code, out, _ = bootstrap(c, east, "--confirm-off", f"{west},{off}")
+    assert code == 0 and "delete electors.note" in out, out
+    c.agree([east])
+
+    c.start(west, machines, "--dc", "west", *with_writes(c))
+    wait_until("it counts the voters", lambda: "2 of 3 voters are here" in muster(c, "why", urls=[url_of(c, west)])[1])
+    status = muster(c, "status", urls=[url_of(c, west)])[1]
+    assert "Members not Up" in status and "muster bootstrap" in status, status
+    code, _, err = bootstrap(c, west)
+    assert code == 1 and f"--confirm-off {off}" in err, err
+    code, out, _ = bootstrap(c, west, "--confirm-off", off)
+    assert code == 0 and f"The data center of {west} starts" in out, out
+    c.agree([east, west])
+
+
 def start_two_machines_of_the_guide(c, machines):
     """Returns the flags of the guide's `muster bootstrap`."""
     guide = PRODUCTION_GUIDE.read_text().replace("/etc/quota", str(c.log_dir))
