@@ -33,14 +33,7 @@ std::string UnknownElectors::describe() const {
     if (nodes_.empty()) return {};
     const std::string more = nodes_.size() > 1 ? " and " + std::to_string(nodes_.size() - 1) + " more" : "";
     return "no quorum is left without the elector " + nodes_.front().to_string() + more +
-           ", which no remaining member knows; if it has stopped, restart the remaining members";
-}
-
-void UnknownElectors::warn(Instant now, Effects& out) {
-    if (now < next_warning_) return;
-    next_warning_ = now + std::chrono::minutes{1};
-    out.emplace_back(
-        effect::Log{LogLevel::Warning, "cluster.sbr.unknown_elector", {}, {{"why", describe()}}});
+           ", which no remaining member knows, so they are about to stop";
 }
 
 } // namespace muster

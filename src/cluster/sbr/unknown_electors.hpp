@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// UnknownElectors detects that a quorum needs electors which this node's gossip has never listed, so that
-/// the node can stop or say what it waits for (protocol.md §15.12, Unknown electors).
+/// the node can stop (protocol.md §15.12, Unknown electors).
 ///
 /// A decree can reach a member before the gossip that has the new elector. If all members that know the new
 /// elector then end, nobody can accuse or down that elector, so neither the resolver nor unanimity ends the
 /// wait.
 #include "cluster/protocol/electorate.hpp"
-#include <muster/cluster/protocol/effects.hpp>
 #include <muster/cluster/sbr/strategy.hpp>
 #include <muster/cluster/state/gossip.hpp>
+#include <muster/time.hpp>
 #include <optional>
 #include <span>
 #include <string>
@@ -25,10 +25,8 @@ public:
 
     /// 0 while a quorum is left, or all electors are known.
     Duration awaited_for(Instant now) const noexcept { return now - since_.value_or(now); }
-    /// What this node waits for, and what ends the wait. Empty if it does not wait.
+    /// What this node waits for. Empty if it does not wait.
     std::string describe() const;
-    /// Logs describe(), at most once a minute.
-    void warn(Instant now, Effects& out);
 
 private:
     std::vector<UniqueAddress> nodes_; ///< empty while a quorum is left
@@ -36,7 +34,6 @@ private:
     /// stays while it has an entry, so this version needs no further pass.
     std::optional<ElectorateId> all_known_in_;
     std::optional<Instant> since_;
-    Instant next_warning_ = Instant::min();
 };
 
 } // namespace muster
