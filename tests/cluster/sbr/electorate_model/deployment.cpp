@@ -96,6 +96,14 @@ const std::vector<Deployment>& deployments() {
     return all;
 }
 
+SbrElectoratePtr electorate_of(NodeSet electors, std::size_t oldest) {
+    SbrElectorate electorate{.id = {1, 0}, .is_in_force = true};
+    for (const std::size_t node : each_of(electors))
+        electorate.entries.push_back(
+            {address_of(node), ElectorStatus::Voting, node == oldest ? 1U : 2U, roles_of(node)});
+    return std::make_shared<const SbrElectorate>(std::move(electorate));
+}
+
 bool is_quorum_of(const SbrElectoratePtr& electorate, NodeSet voters, const Deployment& deployment) {
     if (voters == 0) return false;
     SbrModel model{address_of(each_of(voters).front()), "default"};

@@ -48,6 +48,9 @@ std::ostream& operator<<(std::ostream& out, const Deployment& deployment);
 /// Every strategy that votes, with each setting that changes its quorums. Plain keep-majority is the first.
 const std::vector<Deployment>& deployments();
 
+/// All electors but `oldest` are of one age.
+SbrElectoratePtr electorate_of(NodeSet electors, std::size_t oldest);
+
 /// The production rule, for a node whose gossip has just the `voters`, all Up.
 bool is_quorum_of(const SbrElectoratePtr& electorate, NodeSet voters, const Deployment& deployment);
 

@@ -8,14 +8,6 @@
 namespace muster::electorate_model {
 namespace {
 
-SbrElectoratePtr electorate_of(NodeSet electors, std::size_t oldest) {
-    SbrElectorate electorate{.id = {1, 0}, .is_in_force = true};
-    for (const std::size_t node : each_of(electors))
-        electorate.entries.push_back(
-            {address_of(node), ElectorStatus::Voting, node == oldest ? 1U : 2U, roles_of(node)});
-    return std::make_shared<const SbrElectorate>(std::move(electorate));
-}
-
 /// Every assignment of statuses to `nodes`, in which any but `self` may also be unknown.
 std::vector<SbrModel> views_of(std::size_t self, NodeSet nodes) {
     constexpr std::array statuses{MemberStatus::Joining, MemberStatus::Up, MemberStatus::Leaving,
