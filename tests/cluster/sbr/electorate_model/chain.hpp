@@ -4,7 +4,8 @@
 ///
 /// Any node may propose any verdict, join or leave, so no gossip is needed: the proposals include those of
 /// every view, however old. Each phase of a vote is one step that reaches any set of nodes. Quorums,
-/// acceptors and the application of a decree are the production code.
+/// acceptors and the application of a decree are the production code. Unanimity may stand in for any quorum,
+/// as after an operator's Downs. restarts.hpp checks when it may do so without an operator.
 #include "deployment.hpp"
 
 namespace muster::electorate_model {

@@ -34,12 +34,12 @@ void Cluster::feed(std::size_t index, Input input) {
     Node& fed = *nodes_.at(index);
     const GossipPtr gossip = fed.state().gossip;
     const ElectorateId id = fed.electorate().id;
-    now_.monotonic += std::chrono::seconds{1};
-    now_.wall.ms += 1000;
+    wait(std::chrono::seconds{1});
 
     Effects out;
     fed.set_newly_accused(newly_accused_);
     fed.set_new_members(new_members_);
+    fed.set_downed_by_operator(downed_by_operator_);
     input(fed, out);
     if (!fed.react(now_, out)) report(Violation::MessageLoop, "the messages of one input do not end");
     for (Effect& effect : out) {
@@ -105,6 +105,17 @@ void Cluster::make_joiners_weakly_up(std::size_t index) {
 void Cluster::down(std::size_t index, NodeSet nodes) {
     record(names_of(only(index)) + " downs without a vote: " + names_of(nodes));
     feed(index, [&](Node& fed, Effects&) { fed.down(nodes); });
+}
+
+void Cluster::down_by_operator(std::size_t index, NodeSet nodes) {
+    record("an operator answers for " + names_of(nodes));
+    downed_by_operator_ |= nodes;
+    down(index, nodes);
+}
+
+void Cluster::wait(Duration time) noexcept {
+    now_.monotonic += time;
+    now_.wall.ms += time / std::chrono::milliseconds{1};
 }
 
 void Cluster::accuse(std::size_t index, NodeSet nodes) {
@@ -194,6 +205,7 @@ void Cluster::run(NodeSet side, std::size_t ticks) {
 void Cluster::resolve(NodeSet side) {
     side &= running_;
     run(side, 1);
+    wait(deployment_->settings.stable_after);
     for (const std::size_t index : each_of(side)) {
         // The first vote may only complete an earlier one.
         for (int votes = 0; votes < 2; ++votes) {

@@ -48,8 +48,11 @@ public:
     /// The leaver stops, and only `receivers` get its goodbye.
     void depart(std::size_t leaver, NodeSet receivers);
     void make_joiners_weakly_up(std::size_t index);
-    /// Without a vote, as after a restart, by an operator, or by the node itself.
+    /// Without a vote, as after a restart, or by the node itself.
     void down(std::size_t index, NodeSet nodes);
+    /// The same by an operator, whose word reaches all nodes at once.
+    void down_by_operator(std::size_t index, NodeSet nodes);
+    void wait(Duration time) noexcept;
     void accuse(std::size_t index, NodeSet nodes);
     /// Until the next call, every node takes the accusations of `nodes` for less than 3 s old.
     void set_newly_accused(NodeSet nodes) noexcept { newly_accused_ = nodes; }
@@ -74,7 +77,7 @@ public:
     void deliver_all(NodeSet side);
     /// Lets the running nodes of `side` accuse all others, and talk among themselves for some ticks.
     void run(NodeSet side, std::size_t ticks = 2);
-    /// As run(), while each node in turn proposes to down all members outside `side`.
+    /// As run(). After stable-after, each node in turn proposes to down all members outside `side`.
     void resolve(NodeSet side);
 
 private:
@@ -103,6 +106,7 @@ private:
     NodeSet ending_ = 0;
     NodeSet newly_accused_ = 0;
     NodeSet new_members_ = 0;
+    NodeSet downed_by_operator_ = 0;
     NodeSet electors_ = 0;                    ///< of any version
     std::map<ElectorateId, NodeSet> holders_; ///< now or earlier
     std::array<std::optional<ElectorateId>, nodes_max> downed_in_{};

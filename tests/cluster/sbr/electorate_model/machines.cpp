@@ -13,7 +13,6 @@ NodeSet Machines::holders(Position version, NodeSet machines) const {
 }
 
 void Machines::restart(std::size_t machine) {
-    if (has(erased, machine)) delete_note(machine);
     for (Version& version : versions) {
         version.owned |= version.running & named & only(machine);
         version.running &= ~only(machine);
@@ -25,7 +24,8 @@ void Machines::restart(std::size_t machine) {
 
 void Machines::delete_note(std::size_t machine) {
     for (Version& version : versions) version.owned &= ~only(machine);
-    for (NodeSet* const flags : {&notes_next, &named, &erased}) *flags &= ~only(machine);
+    notes_next &= ~only(machine);
+    named &= ~only(machine);
     noted[machine] = nowhere;
 }
 
@@ -80,7 +80,12 @@ void Machines::forget_unused(NodeSet machines, bool has_folders) {
         if (has(used, position) || (is_reached && is_last)) {
             const bool is_new_cluster = std::exchange(last_cluster, version.cluster) != version.cluster;
             version.cluster = count == 0 ? 0 : versions[count - 1].cluster + (is_new_cluster ? 1 : 0);
-            version.is_chair_bound = version.is_chair_bound && is_reached;
+            if (!is_reached) {
+                // Nobody votes in it any more, so an elector matters only if its note may count for it.
+                version.is_chair_bound = false;
+                for (const std::size_t machine : each_of(machines))
+                    if (noted[machine] > position) version.running &= ~only(machine);
+            }
             moved_to[position] = count;
             versions[count++] = version;
         }
@@ -103,7 +108,7 @@ Machines::Key Machines::key() const noexcept {
     }
     for (std::size_t machine = 0; machine < size_max; ++machine)
         append(key.second, 6, held[machine] * 8 + noted[machine]);
-    for (const NodeSet set : {notes_next, named, erased}) append(key.second, size_max, set);
+    for (const NodeSet set : {notes_next, named}) append(key.second, size_max, set);
     return key;
 }
 

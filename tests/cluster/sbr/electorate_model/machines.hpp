@@ -38,7 +38,6 @@ struct Machines {
     std::array<Position, size_max> noted{nowhere, nowhere, nowhere, nowhere, nowhere};
     NodeSet notes_next = 0; ///< the note also has the electors of the next version
     NodeSet named = 0;      ///< the note is on disk, and has the uid of the running process
-    NodeSet erased = 0;     ///< the disk is full, so the note is only in the member's memory
 
     bool are_of_one_cluster(Position a, Position b) const noexcept {
         return a < count && b < count && versions[a].cluster == versions[b].cluster;

@@ -86,7 +86,11 @@ void Node::receive(std::size_t from, const Gossip& theirs) {
 }
 
 void Node::receive(const VoteRequest& request, Effects& out) {
-    if (!is_down()) consultation_.on_request(request, model_, out);
+    if (is_down()) return;
+    if (request.phase == VotePhase::Poll && CastingVote::owns(request.ballot))
+        out.emplace_back(effect::Send{request.from, consultation_.casting_vote().reply_to(request)});
+    else if (consultation_.on_request(request, model_, out))
+        down(only(node_at(state_.self)));
 }
 
 void Node::receive(const VoteReply& reply, const Now& now, Effects& out) {
@@ -97,6 +101,7 @@ void Node::receive(const VoteReply& reply, const Now& now, Effects& out) {
 void Node::tick(NodeSet verdict, const Now& now, Effects& out) {
     if (is_down()) return;
     if (Reconfiguration* const changes = consultation_.reconfiguration()) changes->on_tick();
+    advance_casting_vote(now.monotonic, out);
     if (verdict == 0)
         consultation_.withdraw();
     else
@@ -165,11 +170,18 @@ void Node::carry_out(const std::optional<SbrResolution>& resolution) {
     if (resolution) down(nodes_at(resolution->nodes));
 }
 
+void Node::advance_casting_vote(Instant now, Effects& out) {
+    const bool is_calm = model_.all_unreachable_down_or_exiting() && consultation_.is_calm();
+    consultation_.casting_vote().advance(
+        {*deployment_->strategy, model_, deployment_->settings.stable_after, is_calm, now}, out);
+}
+
 void Node::reconfigure(const Now& now, Effects& out) {
     const Reconfiguration& changes = *consultation_.reconfiguration();
     if (changes.is_due()) {
         if (model_.electorate() != changes.sync().electorate())
             model_.set_electorate(changes.sync().electorate());
+        advance_casting_vote(now.monotonic, out);
         // Any unrest counts as lasting, so leavers never wait.
         const auto unrest_since = model_.unreachable().empty() ? std::nullopt : std::optional{Instant{}};
         std::vector<Suspicion> old_accusations = suspicions_of(model_.reachability());
@@ -178,10 +190,23 @@ void Node::reconfigure(const Now& now, Effects& out) {
         const std::vector<UniqueAddress> replaced = addresses_of(
             replaced_ & nodes_at(changes.sync().electorate()->nodes_with(ElectorStatus::Voting)));
         const std::vector<UniqueAddress> new_members = addresses_of(new_members_);
-        const Reconfiguration::Situation at{
-            deployment_->settings, *deployment_->strategy, model_,   state_,     unrest_since,
-            now.monotonic,         old_accusations,        replaced, new_members};
+        const std::vector<UniqueAddress> downed_by_operator = addresses_of(downed_by_operator_);
+        CastingVote& casting_vote = consultation_.casting_vote();
+        const Reconfiguration::Situation at{.settings = deployment_->settings,
+                                            .strategy = *deployment_->strategy,
+                                            .model = model_,
+                                            .state = state_,
+                                            .unrest_since = unrest_since,
+                                            .now = now.monotonic,
+                                            .old_accusations = old_accusations,
+                                            .replaced = replaced,
+                                            .new_members = new_members,
+                                            .awaited = casting_vote.awaited(*deployment_->strategy, model_),
+                                            .has_chair_ended_in_time = casting_vote.has_chair_ended_in_time(),
+                                            .downed_by_operator = downed_by_operator};
         carry_out(consultation_.reconfigure(at, now.wall, out));
+        if (changes.plan().has_lost_its_quorum && !is_down())
+            down(nodes_at(consultation_.stop(model_.downable(), state_.self, out)));
     }
     mandate_ = consultation_.mandate();
 }

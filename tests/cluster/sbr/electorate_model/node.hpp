@@ -38,6 +38,8 @@ public:
     void set_newly_accused(NodeSet nodes) noexcept { newly_accused_ = nodes; }
     /// `nodes` have only just become Up.
     void set_new_members(NodeSet nodes) noexcept { new_members_ = nodes; }
+    /// An operator has given its word for `nodes`, so they do not count among the electors that have ended.
+    void set_downed_by_operator(NodeSet nodes) noexcept { downed_by_operator_ = nodes; }
     void receive(std::size_t from, const Gossip& theirs);
     void receive(const VoteRequest& request, Effects& out);
     void receive(const VoteReply& reply, const Now& now, Effects& out);
@@ -53,6 +55,7 @@ private:
     void install(Gossip next);
     void update_model();
     void carry_out(const std::optional<SbrResolution>& resolution);
+    void advance_casting_vote(Instant now, Effects& out);
     void reconfigure(const Now& now, Effects& out);
     bool lead();
 
@@ -62,6 +65,7 @@ private:
     NodeSet goodbyes_ = 0;
     NodeSet newly_accused_ = 0;
     NodeSet new_members_ = 0;
+    NodeSet downed_by_operator_ = 0;
     NodeSet replaced_ = 0; ///< were newly accused when a joiner became Up, and are still unreachable
     SbrModel model_;
     Consultation consultation_;

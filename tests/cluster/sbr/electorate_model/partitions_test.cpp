@@ -60,14 +60,26 @@ TEST_P(ElectoratePartitions, LeaveOneGroupWhileAJoinerReplacesASilentElector) {
     EXPECT_EQ(electors_at(cluster, B), GetParam().settings.role.empty() ? "abc" : "abcd");
 }
 
-TEST_P(ElectoratePartitions, LeaveOneGroupAfterTheMajorityHasRestarted) {
+TEST_P(ElectoratePartitions, LeaveOneGroupAfterAnOperatorHasDownedTheMajority) {
     Cluster cluster{GetParam(), nodes_named("abc")};
     cluster.stop(nodes_named("ab"));
-    cluster.down(C, nodes_named("ab"));
+    cluster.down_by_operator(C, nodes_named("ab"));
     cluster.join(D, C);
     cluster.join(E, C);
     interrupt_everywhere(cluster, cluster.running());
     EXPECT_EQ(electors_at(cluster, C), "cde");
+}
+
+TEST_P(ElectoratePartitions, LeaveOneGroupWhileEitherOfTwoElectorsIsReplaced) {
+    for (const std::size_t ended : {A, B}) {
+        const std::size_t other = ended == A ? B : A;
+        Cluster cluster{GetParam(), nodes_named("ab")};
+        cluster.stop(only(ended));
+        cluster.down(other, only(ended));
+        cluster.join(D, other);
+        interrupt_everywhere(cluster, cluster.running());
+        EXPECT_EQ(electors_at(cluster, other), names_of(only(other) | only(D))) << cluster.history();
+    }
 }
 
 /// The Downs are those of `muster down --data-center`. Only `informed` have got the old electorate.
@@ -80,7 +92,7 @@ void rebuild_site(const Deployment& deployment, NodeSet informed) {
     ASSERT_EQ(cluster.node(E).electorate().is_in_force, has(informed, E));
     cluster.lose_all();
     cluster.stop(nodes_named("abc"));
-    cluster.down(F, nodes_named("abc"));
+    cluster.down_by_operator(F, nodes_named("abc"));
     interrupt_everywhere(cluster, cluster.running());
     EXPECT_EQ(electors_at(cluster, D), "def");
 }

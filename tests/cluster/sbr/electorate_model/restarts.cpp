@@ -92,19 +92,16 @@ private:
         }
         if (!bounds_.has_folders) return;
 
-        // The first write of a process leaves out its uid.
-        for (const bool has_uid : {true, false}) {
-            if (!has_uid && has(state.named, machine)) continue;
-            next = state;
-            write_note(next, machine, has_uid);
-            visit(next, {only(machine), has_uid ? "notes" : "notes, without its uid,",
-                         state.versions[held].electors});
-        }
-        if (state.noted[machine] == Machines::nowhere) return;
         next = state;
-        next.erased |= only(machine);
+        write_note(next, machine);
+        visit(next, {only(machine), "notes", state.versions[held].electors});
+
+        // The first write of a process omits its uid. A full disk erases all of the note, but the next write
+        // brings it back. If the process ends before that, its successor takes the step of losing the note.
+        if (!has(state.named, machine)) return;
+        next = state;
         next.named &= ~only(machine);
-        visit(next, {only(machine), "erases its note from a full disk"});
+        visit(next, {only(machine), "has no note on disk with its uid"});
     }
 
     void act_while_waiting(const Machines& state, std::size_t machine) {
@@ -120,12 +117,11 @@ private:
         visit(next, {only(machine), "loses its note"});
     }
 
-    void write_note(Machines& state, std::size_t machine, bool has_uid) const {
+    void write_note(Machines& state, std::size_t machine) const {
         const Position held = state.held[machine];
         const Machines::Version& version = state.versions[held];
         if (version.electors == 0 && !drops(RestartRule::NoEmptyNote)) return;
         if (!state.are_of_one_cluster(state.noted[machine], held)) state.delete_note(machine);
-        state.erased &= ~only(machine);
         const bool goes_back = state.noted[machine] != Machines::nowhere && state.noted[machine] > held;
         if (goes_back && !drops(RestartRule::NoteNeverGoesBack)) return;
 
@@ -133,12 +129,14 @@ private:
         if (!drops(RestartRule::LateNoteHasDecree) || has(state.named, machine))
             state.notes_next |= version.accepted & only(machine);
 
-        // A note keeps only the uids that are in its sets.
+        // A note keeps only the uids that are in its sets. Versions before it no longer count.
         const Machines::Version& last = state.versions[held + (has(state.notes_next, machine) ? 1 : 0)];
         state.named &= ~only(machine);
-        if (has_uid) state.named |= (version.running | last.running) & only(machine);
-        if (!has(version.owned | last.owned, machine))
-            for (Machines::Version& other : state.versions) other.owned &= ~only(machine);
+        state.named |= (version.running | last.running) & only(machine);
+        for (Position other = 0; other < state.count; ++other)
+            if (!has(version.owned | last.owned, machine) ||
+                (other < held && !drops(RestartRule::NewestNoteCounts)))
+                state.versions[other].owned &= ~only(machine);
     }
 
     // --- votes
@@ -214,8 +212,7 @@ private:
                                            .owned = kept & version.owned});
                 next.versions[position].accepted = voters;
                 if (!drops(RestartRule::NoteBeforeAccept))
-                    for (const std::size_t voter : each_of(voters & state.named))
-                        write_note(next, voter, true);
+                    for (const std::size_t voter : each_of(voters & state.named)) write_note(next, voter);
                 visit(next, {voters, verb, kept | added});
             }
         }
@@ -254,7 +251,7 @@ private:
             if (state.noted[machine] == Machines::nowhere) continue;
             ElectorNote& note = notes.emplace_back(state.note_of(machine));
             if (drops(RestartRule::NewestNoteCounts)) note.version = state.count - note.version;
-            // The lowest elector wins a tie just if the highest has no vote.
+            // The chair of two electors wins the tie if its partner does not count.
             for (std::vector<Uid>& set : note.sets)
                 if (drops(RestartRule::TieIsNotEnough) && set.size() == 2) set.pop_back();
         }

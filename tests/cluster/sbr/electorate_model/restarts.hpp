@@ -2,8 +2,8 @@
 #pragma once
 /// Visits every state that restarts, cuts, disk faults and bootstraps lead to (protocol.md §19.1).
 ///
-/// A history has any length. Each version is one instance of Paxos, which chain.hpp checks, so a decree is one
-/// step here. It may make any change, and nobody need learn of it. A restart stands for every end of a
+/// A history has any length. Each version is one instance of Paxos, which chain.hpp checks, so a decree is
+/// one step here. It may make any change, and nobody need learn of it. A restart stands for every end of a
 /// process, also after a leave. A cut, a pause and a hung disk are steps that are not taken. Quorums, the
 /// end of a quorum and the count of notes are the production code.
 #include "deployment.hpp"

@@ -9,13 +9,6 @@ namespace {
 
 Cluster cluster_of(std::string_view members) { return {deployments().front(), nodes_named(members)}; }
 
-void deliver_first(Cluster& cluster, std::size_t from, std::size_t to) {
-    const auto first = std::ranges::find_if(cluster.in_flight(), [&](const Message& message) {
-        return message.from == from && message.to == to;
-    });
-    cluster.deliver(static_cast<std::size_t>(first - cluster.in_flight().begin()));
-}
-
 std::string electors_of(const Cluster& cluster) {
     return names_of(nodes_at(cluster.node(A).electorate().nodes_with(ElectorStatus::Voting)));
 }
@@ -272,7 +265,31 @@ TEST(ElectorateRollback, JoinsAfterAJoinerHasLedMakeNoSecondQuorum) {
     expect_only_previous_release_survives(cluster);
 }
 
-TEST(ElectorateLimit, AMemberThatMissedJoinsSurvivesBesideThemIfAllThatItKnowsDepart) {
+void expect_only_these_stay(const Cluster& cluster, std::string_view nodes) {
+    EXPECT_EQ(names_of(cluster.staying()), nodes) << cluster.history();
+    EXPECT_EQ(cluster.violation(), Violation::None) << cluster.history();
+}
+
+/// e has missed that a and b have joined, and that they have outlived c and d.
+Cluster cluster_that_has_moved_on() {
+    Cluster cluster = cluster_of("cde");
+    cluster.join(A, C);
+    cluster.join(B, C);
+    cluster.run(nodes_named("abcd"));
+    cluster.stop(nodes_named("cd"));
+    cluster.resolve(nodes_named("ab"));
+    return cluster;
+}
+
+TEST(EndedQuorum, StopsAMemberThatMissedJoinsIfAllThatItKnowsRestart) {
+    Cluster cluster = cluster_that_has_moved_on();
+    cluster.down(E, nodes_named("cd"));
+    cluster.run(only(E), 4);
+    EXPECT_EQ(cluster.node(E).state().self_status(), MemberStatus::Down);
+    expect_only_these_stay(cluster, "ab");
+}
+
+TEST(EndedQuorum, StopsAMemberThatMissedJoinsIfAllThatItKnowsDepart) {
     Cluster cluster = cluster_of("cde");
     for (const std::size_t leaver : {C, D}) {
         cluster.leave(leaver);
@@ -284,13 +301,13 @@ TEST(ElectorateLimit, AMemberThatMissedJoinsSurvivesBesideThemIfAllThatItKnowsDe
     cluster.run(nodes_named("abcd"), 4);
     for (const std::size_t leaver : {C, D}) cluster.depart(leaver, cluster.running());
     cluster.resolve(nodes_named("ab"));
-    ASSERT_EQ(cluster.violation(), Violation::None);
 
     cluster.run(only(E), 4);
-    EXPECT_EQ(cluster.violation(), Violation::TwoGroups) << cluster.history();
+    EXPECT_EQ(cluster.node(E).state().self_status(), MemberStatus::Down);
+    expect_only_these_stay(cluster, "ab");
 }
 
-TEST(ElectorateLimit, ADecreeOfADepartedQuorumThatArrivesAfterAUnanimousVoteForksTheChain) {
+TEST(EndedQuorum, StopsTheRestBeforeItsLastDecreeArrives) {
     Cluster cluster = cluster_of("abcde");
     const NodeSet leavers = nodes_named("cde");
     for (const std::size_t leaver : each_of(leavers)) cluster.leave(leaver);
@@ -301,19 +318,43 @@ TEST(ElectorateLimit, ADecreeOfADepartedQuorumThatArrivesAfterAUnanimousVoteFork
     }
     ASSERT_TRUE(cluster.node(C).electorate().has(address_of(A), ElectorStatus::Down));
 
-    const ElectorateId before = cluster.node(A).electorate().id;
     for (const std::size_t leaver : each_of(leavers)) cluster.depart(leaver, only(A));
-    while (cluster.node(A).electorate().id == before) {
-        deliver_first(cluster, A, B);
-        deliver_first(cluster, B, A);
-    }
+    cluster.deliver_all(nodes_named("ab"));
     cluster.deliver_all(leavers | only(B));
-    ASSERT_NE(cluster.node(A).electorate().id, cluster.node(B).electorate().id);
+    expect_only_these_stay(cluster, "");
+}
 
-    for (const std::size_t leaver : each_of(leavers)) cluster.depart(leaver, only(B));
-    cluster.resolve(only(A));
-    cluster.run(only(B), 5);
-    EXPECT_EQ(cluster.violation(), Violation::MutualDowns) << cluster.history();
+TEST(TwoElectors, ThePartnerStopsIfTheChairEndsAfterItsPromise) {
+    Cluster cluster = cluster_of("ab");
+    cluster.wait(deployments().front().settings.stable_after);
+    cluster.stop(only(A));
+    cluster.down(B, only(A));
+    cluster.run(only(B), 4);
+    expect_only_these_stay(cluster, "");
+}
+
+TEST(TwoElectors, TheChairGivesAJoinerAVoteWithoutItsPartnerOnlyAfterStableAfter) {
+    Cluster cluster = cluster_of("ab");
+    cluster.accuse(A, only(B));
+    cluster.join(C, A);
+    cluster.run(nodes_named("ac"), 1);
+    EXPECT_EQ(electors_of(cluster), "ab");
+
+    cluster.wait(deployments().front().settings.stable_after);
+    cluster.run(nodes_named("ac"));
+    EXPECT_EQ(electors_of(cluster), "abc");
+}
+
+TEST(LastElector, KeepsItsVoteUntilAJoinerIsReadyForOne) {
+    Cluster cluster = cluster_of("a");
+    cluster.join(B, A);
+    cluster.leave(A);
+    cluster.spread_only_gossip(cluster.running());
+    EXPECT_EQ(electors_of(cluster), "a");
+
+    cluster.run(cluster.running());
+    EXPECT_EQ(electors_of(cluster), "b");
+    expect_only_these_stay(cluster, "b");
 }
 
 TEST(ElectorateLimit, UnanimityWaitsForAnElectorThatNoGossipHas) {
@@ -324,22 +365,17 @@ TEST(ElectorateLimit, UnanimityWaitsForAnElectorThatNoGossipHas) {
     cluster.stop(nodes_named("abd"));
     ASSERT_TRUE(cluster.node(C).electorate().has(address_of(D), ElectorStatus::Voting));
 
-    cluster.down(C, nodes_named("abd"));
+    cluster.down_by_operator(C, nodes_named("abd"));
     cluster.join(E, C);
     cluster.run(cluster.running(), 20);
     EXPECT_EQ(cluster.node(E).state().self_status(), MemberStatus::Joining);
 }
 
-TEST(ElectorateLimit, AMemberThatMissedJoinsSurvivesBesideThemIfAllThatItKnowsRestart) {
-    Cluster cluster = cluster_of("cde");
-    cluster.join(A, C);
-    cluster.join(B, C);
-    cluster.run(nodes_named("abcd"));
-    cluster.stop(nodes_named("cd"));
-    cluster.resolve(nodes_named("ab"));
+TEST(ElectorateLimit, AMemberThatMissedJoinsSurvivesBesideThemIfAnOperatorDownsAllThatItKnows) {
+    Cluster cluster = cluster_that_has_moved_on();
     ASSERT_EQ(cluster.violation(), Violation::None);
 
-    cluster.down(E, nodes_named("cd"));
+    cluster.down_by_operator(E, nodes_named("cd"));
     cluster.run(only(E));
     EXPECT_EQ(cluster.violation(), Violation::TwoGroups);
 }

@@ -94,10 +94,13 @@ private:
         if (unused != 0) cluster_.join(one_of(unused), contact, release);
     }
 
-    /// ElectorateLimit.* shows what happens if `contact` does not know all running nodes.
+    /// Without an electorate, nothing stops a member that has missed joins when all that it knows have ended.
+    bool may_learn_of_ends(std::size_t index) const {
+        return releases_ == Releases::Current || (cluster_.staying() & ~cluster_.node(index).group()) == 0;
+    }
+
     void prove_restarts_to(std::size_t contact) {
-        if ((cluster_.staying() & ~cluster_.node(contact).group()) == 0)
-            cluster_.down(contact, cluster_.started() & ~cluster_.running());
+        if (may_learn_of_ends(contact)) cluster_.down(contact, cluster_.started() & ~cluster_.running());
     }
 
     /// The new incarnation is admitted once `contact` has removed the old one (protocol.md §5.6).
@@ -110,14 +113,13 @@ private:
             cluster_.join(successor_of_b, contact);
     }
 
-    /// ElectorateLimit.* shows what happens if its messages are late, or a receiver has missed a join.
     void let_a_leaver_depart() {
         for (const std::size_t leaver : each_of(cluster_.running())) {
             if (cluster_.node(leaver).state().self_status() != MemberStatus::Leaving) continue;
             NodeSet receivers = some_of(cluster_.running());
             for (const std::size_t index : each_of(receivers))
-                if ((cluster_.staying() & ~cluster_.node(index).group()) != 0) receivers &= ~only(index);
-            cluster_.lose_all();
+                if (!may_learn_of_ends(index)) receivers &= ~only(index);
+            if (releases_ != Releases::Current) cluster_.lose_all();
             return cluster_.depart(leaver, receivers);
         }
     }
@@ -214,7 +216,7 @@ void heal(Cluster& cluster) {
                 cluster.stop(only(index));
         const NodeSet dead =
             nodes_at(not_yet_down(cluster.node(first).gossip().members())) & ~cluster.running();
-        if (dead != 0) cluster.down(first, dead);
+        if (dead != 0) cluster.down_by_operator(first, dead);
     }
 }
 
