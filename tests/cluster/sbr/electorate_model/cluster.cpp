@@ -102,6 +102,11 @@ void Cluster::make_joiners_weakly_up(std::size_t index) {
     feed(index, [](Node& fed, Effects&) { fed.make_joiners_weakly_up(); });
 }
 
+void Cluster::prove_restarts(std::size_t index, NodeSet nodes) {
+    record(names_of(only(index)) + " learns of restarts: " + names_of(nodes));
+    feed(index, [&](Node& fed, Effects&) { fed.note_restarts(nodes); });
+}
+
 void Cluster::down(std::size_t index, NodeSet nodes) {
     record(names_of(only(index)) + " downs without a vote: " + names_of(nodes));
     feed(index, [&](Node& fed, Effects&) { fed.down(nodes); });

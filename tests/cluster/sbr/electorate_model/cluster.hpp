@@ -48,9 +48,11 @@ public:
     /// The leaver stops, and only `receivers` get its goodbye.
     void depart(std::size_t leaver, NodeSet receivers);
     void make_joiners_weakly_up(std::size_t index);
-    /// Without a vote, as after a restart, or by the node itself.
+    /// Successors of the stopped `nodes` answer that node, which downs them without a vote.
+    void prove_restarts(std::size_t index, NodeSet nodes);
+    /// Without a vote, and for a reason that the gossip does not show, as when a node downs itself.
     void down(std::size_t index, NodeSet nodes);
-    /// The same by an operator, whose word reaches all nodes at once.
+    /// The operator's word reaches all nodes at once.
     void down_by_operator(std::size_t index, NodeSet nodes);
     void wait(Duration time) noexcept;
     void accuse(std::size_t index, NodeSet nodes);

@@ -59,6 +59,13 @@ void Node::down(NodeSet nodes) {
     if (nodes != 0) change(gossip().mark_down(addresses_of(nodes)));
 }
 
+void Node::note_restarts(NodeSet nodes) {
+    const std::vector<UniqueAddress> ended = addresses_of(nodes & nodes_at(not_yet_down(gossip().members())));
+    Reachability records = gossip().reachability();
+    for (const UniqueAddress& node : ended) records = records.terminated(state_.self, node);
+    if (!ended.empty()) change(gossip().with_reachability(std::move(records)).mark_down(ended));
+}
+
 void Node::accuse(NodeSet nodes) {
     Reachability records = gossip().reachability();
     for (const Member& member : gossip().members()) {

@@ -32,6 +32,8 @@ public:
     /// The leader's step after a long wait for convergence.
     void make_joiners_weakly_up();
     void down(NodeSet nodes);
+    /// Successors have answered at the addresses of `nodes` (protocol.md §5.6).
+    void note_restarts(NodeSet nodes);
     /// Withdraws all other accusations of this node.
     void accuse(NodeSet nodes);
     /// The accusations of `nodes` are so new that those may only be pausing. All others are old.

@@ -75,7 +75,7 @@ TEST_P(ElectoratePartitions, LeaveOneGroupWhileEitherOfTwoElectorsIsReplaced) {
         const std::size_t other = ended == A ? B : A;
         Cluster cluster{GetParam(), nodes_named("ab")};
         cluster.stop(only(ended));
-        cluster.down(other, only(ended));
+        cluster.prove_restarts(other, only(ended));
         cluster.join(D, other);
         interrupt_everywhere(cluster, cluster.running());
         EXPECT_EQ(electors_at(cluster, other), names_of(only(other) | only(D))) << cluster.history();

@@ -109,6 +109,7 @@ TEST(ElectorateScenario, ADownEntryStaysUntilTheJoinersKnowOfTheRemoval) {
     Cluster cluster = cluster_of("ab");
     cluster.join(C, A);
     cluster.accuse(A, only(B));
+    cluster.wait(deployments().front().settings.stable_after);
     cluster.tick(A, only(B));
     cluster.deliver_all(nodes_named("ac"));
     ASSERT_TRUE(has(cluster.node(C).group(), B));
@@ -265,6 +266,21 @@ TEST(ElectorateRollback, JoinsAfterAJoinerHasLedMakeNoSecondQuorum) {
     expect_only_previous_release_survives(cluster);
 }
 
+TEST(ElectorateRollback, TheChairDoesNotWaitForAPartnerThatAJoinerHasRemoved) {
+    Cluster cluster = cluster_in_rollback("de");
+    cluster.leave(A);
+    cluster.spread_only_gossip(cluster.running());
+    cluster.down(E, only(E));
+    cluster.accuse(B, only(E));
+    cluster.spread_only_gossip(cluster.running());
+    ASSERT_TRUE(cluster.node(D).gossip().is_tombstoned(address_of(E))) << cluster.history();
+    ASSERT_TRUE(cluster.node(D).electorate().has(address_of(E), ElectorStatus::Voting)) << cluster.history();
+
+    cluster.stop(~cluster.staying());
+    cluster.run(cluster.running(), 4);
+    EXPECT_FALSE(cluster.node(D).electorate().is_in_force) << cluster.history();
+}
+
 void expect_only_these_stay(const Cluster& cluster, std::string_view nodes) {
     EXPECT_EQ(names_of(cluster.staying()), nodes) << cluster.history();
     EXPECT_EQ(cluster.violation(), Violation::None) << cluster.history();
@@ -283,7 +299,7 @@ Cluster cluster_that_has_moved_on() {
 
 TEST(EndedQuorum, StopsAMemberThatMissedJoinsIfAllThatItKnowsRestart) {
     Cluster cluster = cluster_that_has_moved_on();
-    cluster.down(E, nodes_named("cd"));
+    cluster.prove_restarts(E, nodes_named("cd"));
     cluster.run(only(E), 4);
     EXPECT_EQ(cluster.node(E).state().self_status(), MemberStatus::Down);
     expect_only_these_stay(cluster, "ab");
@@ -328,7 +344,7 @@ TEST(TwoElectors, ThePartnerStopsIfTheChairEndsAfterItsPromise) {
     Cluster cluster = cluster_of("ab");
     cluster.wait(deployments().front().settings.stable_after);
     cluster.stop(only(A));
-    cluster.down(B, only(A));
+    cluster.prove_restarts(B, only(A));
     cluster.run(only(B), 4);
     expect_only_these_stay(cluster, "");
 }

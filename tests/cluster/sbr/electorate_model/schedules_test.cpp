@@ -100,7 +100,8 @@ private:
     }
 
     void prove_restarts_to(std::size_t contact) {
-        if (may_learn_of_ends(contact)) cluster_.down(contact, cluster_.started() & ~cluster_.running());
+        if (may_learn_of_ends(contact))
+            cluster_.prove_restarts(contact, cluster_.started() & ~cluster_.running());
     }
 
     /// The new incarnation is admitted once `contact` has removed the old one (protocol.md §5.6).
