@@ -248,6 +248,10 @@ constexpr LogRow cluster_log_codes[] = {
     {{"cluster.note.failed"},
      "warning",
      "this node cannot read, write or erase its note in `state-directory`; at most once a minute"},
+    {{"cluster.note.stale"},
+     "warning",
+     "the cluster goes on without a quorum that an operator has downed, so the notes of those nodes must be "
+     "deleted"},
     {{"cluster.note.gave_up"},
      "error",
      "the disk of `state-directory` keeps this node from voting, so it downs itself"},

@@ -79,7 +79,7 @@ void ForcedAttempt::update_nodes() {
     std::vector<Address> nodes = union_of_addresses(union_of_addresses(known_, named_), confirmed_off_);
     sorted_erase(nodes, core_.self().address());
     unanimity_.require(nodes);
-    unanimity_.excuse(is_by_notes() ? nodes : confirmed_off_, began_ + silent_after);
+    unanimity_.excuse(confirmed_off_, began_ + silent_after);
     if (options_.takes_voters) query_.voters_digest = digest_of_voters(core_.self().address(), nodes);
 }
 

@@ -4,7 +4,7 @@
 ///
 /// Every node that this one knows, or that a reply names as a former voter, must confirm that it is in no
 /// cluster. Only the nodes that the operator has confirmed as off may stay silent, and they are asked too.
-/// With notes any node may stay silent, if those of the others show that no cluster can run there.
+/// With notes only their nodes must confirm, because the notes show that no cluster can run elsewhere.
 #include "bootstrap_quorum.hpp"
 #include "core_state.hpp"
 #include "unanimity.hpp"

@@ -13,6 +13,8 @@ namespace {
 
 /// After an attempt by notes that has failed.
 constexpr Duration attempt_by_notes_interval = std::chrono::seconds{5};
+/// Every node asks the collector, which sends a note with more electors only to a node that collects too.
+constexpr std::size_t small_note_max = 16;
 
 } // namespace
 
@@ -21,9 +23,9 @@ void Joining::keep_notes(std::shared_ptr<NoteKeeper> notes) noexcept {
     quorum_.keep_notes(notes_.get());
 }
 
-bool Joining::may_collect_notes() const {
+bool Joining::takes_part_in_survey() const {
     const ClusterSettings& settings = core_.settings();
-    return settings.voting && settings.bootstrap && needs_quorum() && discovery_veto() == nullptr;
+    return settings.voting && settings.bootstrap && needs_quorum() && is_disk_ready();
 }
 
 std::size_t Joining::machines(Instant now) const {
@@ -42,18 +44,18 @@ bool Joining::could_bootstrap_without_notes(Instant now) const {
 }
 
 void Joining::tick_notes(Instant now, Effects& out) {
-    if (!survey_->is_wanted(now) || !may_collect_notes() || listed_nodes_.empty()) return;
+    if (!survey_->is_wanted(now) || !takes_part_in_survey() || listed_nodes_.empty()) return;
     survey_->set_listed(listed_nodes_, now);
-    const bool is_free = survey_->is_collector(now) && may_force().has_value();
+    if (forced_) next_attempt_by_notes_ = now + attempt_by_notes_interval;
+    const bool is_free = survey_->is_collector(now) && !forced_ && !quorum_.supports(BootstrapRule::Forced);
     const bool erases = is_free && could_bootstrap_without_notes(now);
     survey_->ask(seeds_.deployment, erases, now, out);
     if (erases && notes_) notes_->discard();
-    if (!is_free || erases) {
-        if (forced_) next_attempt_by_notes_ = now + attempt_by_notes_interval;
+    if (!is_free || erases || now < next_attempt_by_notes_ || discovery_veto() != nullptr || !may_force() ||
+        !survey_->count(true, now).permits_bootstrap(machines(now)))
         return;
-    }
-    if (now >= next_attempt_by_notes_ && survey_->count(true, now).permits_bootstrap(machines(now)))
-        begin_forced(survey_->nodes(false, now), {.machines = machines(now)}, now);
+    noted_nodes_ = survey_->nodes_with_notes(now);
+    begin_forced(survey_->silent_nodes(now), {.takes_voters = false, .machines = machines(now)}, now);
 }
 
 void Joining::on_note_query(const ClusterProbe& m, Instant now) {
@@ -70,15 +72,22 @@ void Joining::on_note_query(const ClusterProbe& m, Instant now) {
         notes_->discard();
 }
 
-std::optional<NoteReport> Joining::note_report_for(const ClusterProbe& m) const {
-    if (m.query->notes == NoteQuery::None || !process_ || !may_collect_notes()) return std::nullopt;
+void Joining::add_note_report(const ClusterProbe& m, ClusterInfoDetail& detail) const {
+    if (m.query->notes == NoteQuery::None || !process_) return;
+    // It would not commit to an ordinary attempt, so the others must keep their notes.
+    if ((!is_disk_ready() || is_held(driven_at_)) && detail.standing == JoinStanding::Waiting)
+        detail.standing = JoinStanding::JoinsOnly;
+    if (!takes_part_in_survey() || discovery_veto() != nullptr) return;
+
     const std::shared_ptr<const ElectorNote> note = notes_ ? notes_->note_for(m.from) : nullptr;
-    return note ? NoteReport{*note, notes_->has_waited()} : NoteReport{};
+    const bool is_sent =
+        note && (m.query->notes == NoteQuery::Report || note->sets.front().size() <= small_note_max);
+    detail.notes = is_sent ? NoteReport{*note, notes_->has_waited()} : NoteReport{};
 }
 
 void Joining::explain_notes(JoinWait& wait, Instant now) const {
     if (notes_ && notes_->is_stuck()) {
-        wait.reason = "this node cannot read or erase its note, so it joins a cluster but forms none";
+        wait.reason = "this node cannot erase its note, so it joins a cluster but forms none";
         wait.advice = "repair the disk of state-directory; cluster.note.failed in the log has the cause";
         return;
     }

@@ -79,7 +79,7 @@ void NoteSurvey::ask(const Hash128& deployment, bool erases, Instant now, Effect
 
     const Address* const other = collector(now);
     if (other != nullptr) probe(*other, NoteQuery::Collect);
-    if (other != nullptr && nodes_.size() > survey_fanout) return;
+    if (other != nullptr && (!is_self_listed_ || nodes_.size() > survey_fanout)) return;
 
     auto next = asked_last_ ? nodes_.upper_bound(*asked_last_) : nodes_.begin();
     const std::size_t asked = erases ? nodes_.size() : std::min(survey_fanout, nodes_.size());
@@ -120,21 +120,26 @@ std::size_t NoteSurvey::listed_voters(Instant now) const {
            }));
 }
 
-std::vector<Address> NoteSurvey::nodes(bool have_replied, Instant now) const {
+std::vector<Address> NoteSurvey::silent_nodes(Instant now) const {
     std::vector<Address> found;
     for (const auto& [address, node] : nodes_)
-        if ((now < node.replied_until) == have_replied) found.push_back(address);
+        if (now >= node.replied_until) found.push_back(address);
+    return found;
+}
+
+std::vector<Address> NoteSurvey::nodes_with_notes(Instant now) const {
+    std::vector<Address> found;
+    for (const auto& [address, node] : nodes_)
+        if (node.note(true, now) != nullptr) found.push_back(address);
     return found;
 }
 
 NoteCount NoteSurvey::count(bool has_waited, Instant now) const {
     std::vector<const ElectorNote*> notes;
-    const auto own = notes_ != nullptr ? notes_->note_for(core_.self()) : nullptr;
+    const auto own = notes_ != nullptr && notes_->can_bootstrap() ? notes_->note_for(core_.self()) : nullptr;
     if (own && (!has_waited || notes_->has_waited())) notes.push_back(own.get());
     for (const auto& [address, node] : nodes_)
-        if (now < node.replied_until && node.report && node.report->note &&
-            (!has_waited || node.report->has_waited))
-            notes.push_back(&*node.report->note);
+        if (const ElectorNote* const note = node.note(has_waited, now)) notes.push_back(note);
     return count_notes(notes);
 }
 

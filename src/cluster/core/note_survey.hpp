@@ -48,8 +48,10 @@ public:
     bool do_all_wait(std::span<const Address> nodes, Instant now) const;
     /// The listed nodes that are not known to be non-voting, this one included.
     std::size_t listed_voters(Instant now) const;
-    /// The other nodes that have recently replied, or that have not; sorted.
-    std::vector<Address> nodes(bool have_replied, Instant now) const;
+    /// The other nodes that have not replied recently; sorted.
+    std::vector<Address> silent_nodes(Instant now) const;
+    /// The other nodes whose notes count by now; sorted.
+    std::vector<Address> nodes_with_notes(Instant now) const;
     /// `has_waited`: whether to count only the nodes that have waited long enough.
     NoteCount count(bool has_waited, Instant now) const;
 
@@ -60,6 +62,13 @@ private:
         Instant replied_until = Instant::min();
         JoinStanding standing = JoinStanding::Waiting;
         std::optional<NoteReport> report{};
+
+        /// Null without a recent reply that has one.
+        const ElectorNote* note(bool has_waited, Instant now) const noexcept {
+            const bool counts =
+                now < replied_until && report && report->note && (!has_waited || report->has_waited);
+            return counts ? &*report->note : nullptr;
+        }
     };
 
     /// The lowest listed node that collects in place of this one, or null.

@@ -29,7 +29,9 @@ NoteKeeper::Job NoteKeeper::next_job(Instant now, Effects& out) {
     started_at_ = started_at_.value_or(now);
     has_waited_ = now - *started_at_ >= options_.wait;
     if (job_ != Job::None) {
-        if (now - job_began_ >= note_job_hangs_after) warn("the disk does not answer", now, out);
+        if (now - job_began_ < note_job_hangs_after) return Job::None;
+        warn("the disk does not answer", now, out);
+        is_unreadable_ = is_unreadable_ || job_ == Job::Read;
         return Job::None;
     }
 
@@ -57,14 +59,13 @@ void NoteKeeper::on_read(result<std::optional<ElectorNote>> read, Instant now, E
     MUSTER_ENSURE(std::exchange(job_, Job::None) == Job::Read, "a note is read once, before any other job");
     is_read_ = true;
     has_trouble_ = false;
-    if (!read) {
-        // It must not count again if the cause goes away after a bootstrap.
-        must_erase_ = true;
-        return warn(read.error().message(), now, out);
-    }
-    may_be_on_disk_ = read->has_value();
-    if (!may_be_on_disk_ || !options_.keeps_note) return;
-    note_ = std::make_shared<const ElectorNote>(std::move(**read));
+    if (!read) warn(read.error().message(), now, out);
+    is_unreadable_ = is_unreadable_ || !read;
+    may_be_on_disk_ = !read || read->has_value();
+    must_erase_ = may_be_on_disk_ && is_unreadable_;
+    if (!may_be_on_disk_ || is_unreadable_ || !options_.keeps_note) return;
+    // It is written again, so that no other node erases its note for a bootstrap that this disk would block.
+    replace_note(std::make_shared<const ElectorNote>(std::move(**read)));
     update();
 }
 
@@ -75,7 +76,7 @@ void NoteKeeper::on_stored(const result<void>& stored, Instant now, Effects& out
         is_disk_proven_ = ended == Job::Write;
         may_be_on_disk_ = ended == Job::Write;
         may_own_self_ = ended == Job::Write && sorted_contains(written_.own, self_);
-        must_erase_ = has_trouble_ = was_bypassed_ = false;
+        must_erase_ = has_trouble_ = is_unreadable_ = was_bypassed_ = false;
         return bypassed_at_.reset();
     }
 
@@ -178,7 +179,7 @@ std::shared_ptr<const ElectorNote> NoteKeeper::note_for(const UniqueAddress& pro
 }
 
 bool NoteKeeper::hand_over(const UniqueAddress& proposer) {
-    if (!is_read_) return false;
+    if (!is_read_ && !is_unreadable_) return false;
     // The earlier proposer may have used the note, and this one may succeed without it.
     if (!note_for(proposer)) replace_note(nullptr);
     handed_to_ = proposer;

@@ -53,7 +53,9 @@ public:
     // --- a node that is in no cluster
     /// Whether this node has a note, or may have one on disk. It then supports only forced attempts.
     bool holds_back_bootstrap() const noexcept { return note_ != nullptr || !is_disk_empty(); }
-    /// Whether a read or an erase has failed or hangs, and so keeps this node out of every bootstrap.
+    /// Whether the disk has no note, or has shown that it could erase one.
+    bool can_bootstrap() const noexcept { return is_disk_empty() || (is_disk_proven_ && !has_trouble_); }
+    /// Whether the disk has a note and fails or hangs, which keeps this node out of every bootstrap.
     bool is_stuck() const noexcept { return has_trouble_ && !is_disk_empty(); }
     /// Null without a note, or if another proposer has got it.
     std::shared_ptr<const ElectorNote> note_for(const UniqueAddress& proposer) const;
@@ -65,7 +67,7 @@ public:
     void discard();
 
 private:
-    bool is_disk_empty() const noexcept { return is_read_ && !may_be_on_disk_; }
+    bool is_disk_empty() const noexcept { return is_unreadable_ || (is_read_ && !may_be_on_disk_); }
     bool is_behind() const noexcept { return may_own_self_ && (is_dirty_ || job_ != Job::None); }
     void update();
     void replace_note(std::shared_ptr<const ElectorNote> note);
@@ -91,6 +93,8 @@ private:
     Instant job_began_{};
     ElectorNote written_;
     bool is_read_ = false;
+    /// The read has failed or hangs. The node counts as having no note, and erases what there is when it can.
+    bool is_unreadable_ = false;
     bool may_be_on_disk_ = false; ///< any note
     bool may_own_self_ = false;   ///< a note on disk
     bool is_dirty_ = false;       ///< the disk lacks a change of note_ that no job has taken

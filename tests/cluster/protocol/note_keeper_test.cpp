@@ -165,6 +165,32 @@ TEST_F(Keeper, ASuspensionWaitsUntilTheNoteIsErased) {
     EXPECT_TRUE(keeper_.may_accept(suspension));
 }
 
+TEST_F(Keeper, ANodeWithANoteCountsForABootstrapOnlyOnceItsDiskHasTakenAWrite) {
+    const ElectorNote found{noted_cluster, 6, {uids({2, 3, 7})}, uids({7})};
+    read(found);
+    EXPECT_FALSE(keeper_.can_bootstrap());
+    work(false, false);
+    EXPECT_FALSE(keeper_.can_bootstrap());
+    now_ += 10s;
+    work();
+    EXPECT_TRUE(keeper_.can_bootstrap());
+    EXPECT_EQ(disk_, found);
+}
+
+TEST_F(Keeper, ANoteThatWasNotReadInTimeCountsAsNoneAndIsErasedWhenTheDiskAllows) {
+    disk_ = ElectorNote{noted_cluster, 6, {uids({2, 3, 7})}, uids({7})};
+    ASSERT_EQ(keeper_.next_job(now_, out_), Job::Read);
+    now_ += 5s;
+    work();
+    EXPECT_FALSE(keeper_.holds_back_bootstrap());
+    keeper_.on_read(disk_, now_, out_);
+    work(false, false);
+    EXPECT_FALSE(keeper_.holds_back_bootstrap());
+    now_ += 1s;
+    work();
+    EXPECT_FALSE(disk_.has_value());
+}
+
 TEST_F(Keeper, ANoteIsErasedBeforeItIsHandedOverAndGoesToOneProposer) {
     EXPECT_TRUE(keeper_.holds_back_bootstrap()) << "it has not looked yet";
     read(ElectorNote{noted_cluster, 6, {uids({2, 3, 7})}, uids({7})});

@@ -85,6 +85,8 @@ spec:
           secret:
             secretName: muster
             defaultMode: 288 # 0440
+  # The note of a removed replica would be stale when that replica returns.
+  persistentVolumeClaimRetentionPolicy: {whenScaled: Delete, whenDeleted: Delete}
   volumeClaimTemplates:
     # The note is small. Never fill such a volume from a snapshot or a clone.
     - metadata:
