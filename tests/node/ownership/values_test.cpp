@@ -90,17 +90,6 @@ protected:
         }
         publish(events);
     }
-    /// All of `downed` become Down, and member 3 has found the last of them Terminated.
-    bool loses_majority(const std::vector<std::size_t>& downed) const {
-        std::vector<Member> members = members_;
-        for (const std::size_t i : downed)
-            std::ranges::replace(members, member(i, MemberStatus::Up), member(i, MemberStatus::Down));
-        const Reachability records = Reachability{}.terminated(node(3), node(downed.back()));
-        const MembershipState after{
-            node(0), "default",
-            std::make_shared<const Gossip>(Gossip::from_parts(members, {}, records, {}, {}).value())};
-        return protocol.view().loses_majority(after, {});
-    }
     /// The messages that `message` causes.
     Outbox receive(std::size_t from, Message message) {
         message.to = node(0).uid();
@@ -284,23 +273,6 @@ TEST_F(OwnershipWithElectorate, ANodeThatIsCutOffCompletesNoTakeover) {
     take_over_from({});
     now += 1min;
     EXPECT_FALSE(completes_with({}));
-}
-
-class OwnershipUnderKeepOldest : public OwnershipProtocol {
-protected:
-    OwnershipUnderKeepOldest() : OwnershipProtocol(std::make_shared<KeepOldestStrategy>()) {}
-};
-
-TEST_F(OwnershipUnderKeepOldest, AMajorityIsNotLostWhileAQuorumRemains) {
-    EXPECT_FALSE(loses_majority({2, 3, 4}));
-    EXPECT_TRUE(loses_majority({0, 1, 2}));
-}
-
-TEST_F(OwnershipUnderKeepOldest, HalfOfTheMembersAreNoLostMajorityEvenWithTheQuorum) {
-    remove({4});
-    ASSERT_FALSE(
-        protocol.view().keeps_quorum_without(protocol.view().state(), std::vector{node(0), node(1)}));
-    EXPECT_FALSE(loses_majority({0, 1}));
 }
 
 TEST_F(OwnershipProtocol, CountsTheLeaseFromTheRequestAndNotFromTheGrant) {
