@@ -49,6 +49,11 @@ inline testing::AssertionResult holds(Rule rule, std::string_view text, std::uin
 
 inline ClusterSetup setup_of(std::string_view settings) { return parse_history(settings).setup; }
 
+inline void forbid_bootstrap(RemoteAdapterConfig& config) {
+    config.daemon.cluster.bootstrap = false;
+    config.daemon.cluster.bootstrap_expect = 0;
+}
+
 inline void apply_all(Player& player, std::string_view events) {
     for (const Event& event : parse_history(events).events) player.apply(event);
 }

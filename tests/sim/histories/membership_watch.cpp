@@ -62,7 +62,7 @@ void MembershipWatch::on_event(const sim::World::Node& observer, const ClusterEv
 
     const auto* up = std::get_if<MemberUp>(&event);
     if (up && leads_beside_another_side(world_, observer.snapshot())) outcome_.had_two_sides = true;
-    const auto removal = removed_at_.find(*observer.identity);
+    const auto removal = removed_at_.find(observer.snapshot().self());
     if (up && removal != removed_at_.end() && started_at_[up->member.unique_address()] > removal->second) {
         outcome_.had_revival = true;
         journal_.note(name_of(observer) + " is revived:" + views());

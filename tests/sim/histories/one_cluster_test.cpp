@@ -83,7 +83,7 @@ TEST(PriceOfOneCluster, TheSurvivorRestartsWhenAQuorumCrashesAtOnce) {
 TEST(PriceOfOneCluster, ACrashedQuorumNeedsAnOperatorUnderNoBootstrap) {
     bool may_bootstrap = true;
     const auto configure = [&](std::size_t, RemoteAdapterConfig& config) {
-        config.daemon.cluster.bootstrap = may_bootstrap;
+        if (!may_bootstrap) forbid_bootstrap(config);
     };
     Player player{ClusterSetup{}, {.configure = configure}};
     may_bootstrap = false;

@@ -70,9 +70,9 @@ TEST(SiteStart, ANewSiteWaitsForEveryListedNodeUnderExpectAll) {
 
 TEST(SiteStart, ANewSiteWaitsForAnOperatorUnderNoBootstrap) {
     const auto configure = [](std::size_t machine, RemoteAdapterConfig& config) {
-        config.daemon.cluster.bootstrap = machine < 3;
+        if (machine >= 3) forbid_bootstrap(config);
     };
-    Player player{setup_of("EAST=3,4 EXPECT=5"), {.configure = configure}};
+    Player player{setup_of("EAST=3,4"), {.configure = configure}};
     apply_all(player, "0:start:3,4");
     EXPECT_FALSE(is_any_up_before(player, 50s, {3, 4}));
     EXPECT_TRUE(explains_site_wait(player.world(), 3, "no-bootstrap"));
