@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // One history of each kind that has split a cluster or kept it down, and two in which a node is left alone.
+#include "../../support/short_times.hpp"
 #include "expectations.hpp"
 #include <gtest/gtest.h>
 
@@ -126,6 +127,22 @@ TEST(ShortHistories, ANodeThatIsRemovedBeforeItsWelcomeJoinsWithANewUid) {
     const Outcome outcome = play(parse_history("MEMBERS=1-3 0:start:4 0.001:cut:4:40"));
     EXPECT_TRUE(has_logged(outcome, "cluster.join.removed"));
     EXPECT_TRUE(is_safe(outcome)) << outcome.log;
+}
+
+TEST(ShortHistories, ANodeThatLacksAnUnknownElectorStopsAlsoWithoutEarlyVerdicts) {
+    const auto without_restarts = [](std::size_t, RemoteAdapterConfig& config) {
+        config = test::without_early_verdicts(std::move(config));
+    };
+    const Outcome outcome = play(parse_history("LEASE=0 EXPECT=4 0:pause:2:8 1:start:3 6:crash:0,1,3:1"),
+                                 {.configure = without_restarts});
+    EXPECT_TRUE(has_logged(outcome, "no member knows what became of an elector")) << outcome.log;
+    EXPECT_TRUE(is_safe(outcome)) << outcome.log;
+}
+
+TEST(ShortHistories, ANodeThatWakesBesideUnknownElectorsIsNoSideOfItsOwn) {
+    EXPECT_TRUE(always(never_splits,
+                       "MEMBERS=1-5 LEASE=0 0:leave:5:3 0.2:leave:1:3 0.4:leave:3:3 1.5:pause:4:23.3 "
+                       "3:start:6 22.21:leave:2:2.7 24.71:cut:5,1,3,6:39"));
 }
 
 TEST(ShortHistories, NoNodeWaitsForEverForAnElectorThatItsGossipNeverHad) {
