@@ -32,8 +32,12 @@ std::size_t Joining::machines(Instant now) const {
     return expects_all() ? survey_->listed_voters(now) : core_.settings().bootstrap_expect.value_or(0);
 }
 
+bool Joining::withholds_commit(Instant now) const {
+    return !is_disk_ready() || is_held(now) || (!expects_all() && discovery_veto() != nullptr);
+}
+
 bool Joining::could_bootstrap_without_notes(Instant now) const {
-    if (is_held(now)) return false;
+    if (withholds_commit(now)) return false;
     if (expects_all()) return survey_->do_all_wait(nodes_that_must_confirm(now), now);
     const bool do_seeds_wait = survey_->do_all_wait(listed_nodes_, now);
     // A node that is no seed collects only beside seeds of 0.15.0, and does not hear of the other nodes.
@@ -75,7 +79,7 @@ void Joining::on_note_query(const ClusterProbe& m, Instant now) {
 void Joining::add_note_report(const ClusterProbe& m, ClusterInfoDetail& detail) const {
     if (m.query->notes == NoteQuery::None || !process_) return;
     // It would not commit to an ordinary attempt, so the others must keep their notes.
-    if ((!is_disk_ready() || is_held(driven_at_)) && detail.standing == JoinStanding::Waiting)
+    if (withholds_commit(driven_at_) && detail.standing == JoinStanding::Waiting)
         detail.standing = JoinStanding::JoinsOnly;
     if (!takes_part_in_survey() || discovery_veto() != nullptr) return;
 

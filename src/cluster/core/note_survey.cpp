@@ -14,8 +14,8 @@ constexpr Duration survey_round_interval = std::chrono::milliseconds{250};
 constexpr Duration survey_reply_margin = std::chrono::seconds{2};
 /// A node with discovery sends most nodes an InitJoin only now and then.
 constexpr Duration survey_candidate_lasts = std::chrono::seconds{15};
-/// Every node begins as a collector, so it asks only so many per round. Up to so many nodes it goes on asking
-/// all of them, and can then say what they wait for.
+/// Every node begins as a collector, so it asks few more per round than have replied. Up to so many nodes it
+/// goes on asking all of them, and can then say what they wait for.
 constexpr std::size_t survey_fanout = 16;
 
 } // namespace
@@ -82,7 +82,9 @@ void NoteSurvey::ask(const Hash128& deployment, bool erases, Instant now, Effect
     if (other != nullptr && (!is_self_listed_ || nodes_.size() > survey_fanout)) return;
 
     auto next = asked_last_ ? nodes_.upper_bound(*asked_last_) : nodes_.begin();
-    const std::size_t asked = erases ? nodes_.size() : std::min(survey_fanout, nodes_.size());
+    const std::size_t asked =
+        erases ? nodes_.size()
+               : std::min({survey_fanout + waiting_voters(now), 4 * survey_fanout, nodes_.size()});
     for (std::size_t i = 0; i < asked; ++i, ++next) {
         if (next == nodes_.end()) next = nodes_.begin();
         if (&next->first != other) probe(next->first, erases ? NoteQuery::Erase : NoteQuery::Report);

@@ -13,6 +13,8 @@ namespace {
 constexpr Duration note_erase_interval = std::chrono::seconds{1};
 constexpr Duration note_rewrite_interval = std::chrono::seconds{10};
 constexpr Duration note_job_hangs_after = std::chrono::seconds{5};
+/// A bootstrap waits so long for the read. A note that comes later is lost, so a stall must be shorter.
+constexpr Duration note_read_max = std::chrono::seconds{30};
 
 std::vector<Uid> elector_uids(const SbrElectorate& electorate) {
     std::vector<Uid> uids;
@@ -31,7 +33,7 @@ NoteKeeper::Job NoteKeeper::next_job(Instant now, Effects& out) {
     if (job_ != Job::None) {
         if (now - job_began_ < note_job_hangs_after) return Job::None;
         warn("the disk does not answer", now, out);
-        is_unreadable_ = is_unreadable_ || job_ == Job::Read;
+        is_unreadable_ = is_unreadable_ || (job_ == Job::Read && now - job_began_ >= note_read_max);
         return Job::None;
     }
 

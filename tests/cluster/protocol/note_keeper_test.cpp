@@ -180,7 +180,10 @@ TEST_F(Keeper, ANodeWithANoteCountsForABootstrapOnlyOnceItsDiskHasTakenAWrite) {
 TEST_F(Keeper, ANoteThatWasNotReadInTimeCountsAsNoneAndIsErasedWhenTheDiskAllows) {
     disk_ = ElectorNote{noted_cluster, 6, {uids({2, 3, 7})}, uids({7})};
     ASSERT_EQ(keeper_.next_job(now_, out_), Job::Read);
-    now_ += 5s;
+    now_ += 29s;
+    work();
+    EXPECT_TRUE(keeper_.holds_back_bootstrap());
+    now_ += 1s;
     work();
     EXPECT_FALSE(keeper_.holds_back_bootstrap());
     keeper_.on_read(disk_, now_, out_);
