@@ -33,7 +33,8 @@ protected:
     }
     VoteReply ask(Duration time) {
         advance(b_, time);
-        return a_.vote.reply_to(std::get<VoteRequest>(std::get<effect::Send>(out_.back()).message));
+        return a_.vote.reply_to(std::get<VoteRequest>(std::get<effect::Send>(out_.back()).message),
+                                a_.model.electorate()->id);
     }
     bool outlives_chair(Duration time, Duration suspended = {}) {
         Elector partner = b_;
@@ -83,13 +84,21 @@ TEST_F(TwoElectors, AChairThatIsNotCalmPromisesNothing) {
     EXPECT_FALSE(outlives_chair(1s));
 }
 
-TEST_F(TwoElectors, APromiseHoldsOnlyForTheVersionOfBoth) {
+TEST_F(TwoElectors, AChairWithALaterVersionPromisesNothing) {
+    a_.enter(4);
     advance(a_, 0s);
-    const VoteReply of_old_version = ask(0s);
-    b_.enter(4);
     b_.vote.on_reply(ask(0s));
-    b_.vote.on_reply(of_old_version);
     EXPECT_FALSE(outlives_chair(1s));
+}
+
+TEST_F(TwoElectors, AJoinerPromisesBeforeItBecomesTheChair) {
+    const auto alone = std::make_shared<const SbrElectorate>(SbrElectorate{{2}, true, {{node("b")}}});
+    a_.model.set_electorate(alone);
+    b_.model.set_electorate(alone);
+    advance(a_, 0s);
+    b_.vote.on_reply(ask(0s));
+    b_.enter(3);
+    EXPECT_TRUE(outlives_chair(1ms));
 }
 
 } // namespace
