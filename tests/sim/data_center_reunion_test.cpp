@@ -18,10 +18,18 @@ protected:
     void form() {
         for (std::size_t node = 0; node < 6; ++node) {
             world_.start(node);
+            if (node == 1) release_second_data_center();
             ASSERT_TRUE(world_.run_until_agreed(30s)) << world_.disagreement();
         }
         world_.run_for(10s);
         world_.partition({1, 3, 5, 7, 9, 11});
+    }
+    /// Under no-bootstrap a new data center waits for an operator.
+    void release_second_data_center() {
+        world_.run_for(2s);
+        world_[1].daemon().force_bootstrap(
+            {world_[2].address, world_[6].address},
+            [](const result<ForcedBootstrap>& outcome) { EXPECT_TRUE(outcome && outcome->is_formed); });
     }
     /// The new node joins through `contact`, which need not be a seed.
     void replace(std::size_t old, std::size_t fresh, std::size_t contact) {

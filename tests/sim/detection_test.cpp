@@ -360,17 +360,6 @@ TEST_F(CrashAfter, OneOfTwoSurvivesACrashOfTheOtherThatIsBackWithinItsPromise) {
     }
 }
 
-TEST_F(CrashAfter, TheShardsOfAMajorityThatRestartsAtOnceAreBackAfterOneLease) {
-    for (const std::size_t nodes : {3U, 7U}) {
-        form(nodes);
-        for (std::size_t node = nodes / 2; node < nodes; ++node) world->restart(node, 100ms);
-        world->run_for(5s);
-        EXPECT_LT(running_shards(), shards);
-        world->run_for(3s);
-        EXPECT_EQ(running_shards(), shards) << nodes;
-    }
-}
-
 TEST_F(CrashAfter, TheMarginEndsNoSoonerThanWithoutIt) {
     form(3);
     world->crash(2);

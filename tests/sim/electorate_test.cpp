@@ -234,21 +234,23 @@ TEST_F(LastingConditions, AMemberThatPausesDuringARestartStillVotesAtTheNextDeat
     world_.run_for(2s);
     world_.leave(1);
     ASSERT_TRUE(world_.run_until([&] { return !world_[1].running(); }, 7s));
-    ASSERT_TRUE(comes_up(1, 2s));
+    // Two electors are left, so the joiner waits for the end of the pause.
+    ASSERT_FALSE(comes_up(1, 2s));
+    ASSERT_TRUE(world_.run_until_agreed(6s)) << world_.disagreement();
     world_.power_off(0);
     expect_survivors({1, 2});
 }
 
-TEST_F(LastingConditions, AMemberThatHasMissedARestartLearnsOfItFromTheNewIncarnation) {
-    form({0, 1, 2});
-    cut({2}, {0, 1});
+TEST_F(LastingConditions, AMemberThatHasMissedARestartStaysAfterTheNextDeath) {
+    form({0, 1, 2, 3});
+    cut({2}, {0, 1, 3});
     world_.run_for(1s);
     world_.leave(1);
     ASSERT_TRUE(world_.run_until([&] { return !world_[1].running(); }, 8s));
     ASSERT_TRUE(comes_up(1, 2s));
     world_.power_off(0);
     world_.heal();
-    expect_survivors({1, 2});
+    expect_survivors({1, 2, 3});
 }
 
 TEST_F(LastingConditions, JoinersThatCrashDuringAPauseOfThreeSecondsCostNoMember) {

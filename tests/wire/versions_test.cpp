@@ -300,6 +300,7 @@ bool omits_last_field(const ClusterMessage& message) {
     if (const auto* probe = std::get_if<ClusterProbe>(&message)) return !probe->query;
     if (const auto* info = std::get_if<ClusterInfo>(&message)) return !info->detail;
     if (const auto* request = std::get_if<BootstrapRequest>(&message)) return !request->terms;
+    if (const auto* commit = std::get_if<BootstrapCommit>(&message)) return !commit->note;
     const auto* reply = std::get_if<VoteReply>(&message);
     return reply != nullptr && !reply->electorate;
 }

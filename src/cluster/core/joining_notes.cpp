@@ -91,7 +91,7 @@ void Joining::add_note_report(const ClusterProbe& m, ClusterInfoDetail& detail) 
 
 void Joining::explain_notes(JoinWait& wait, Instant now) const {
     if (notes_ && notes_->is_stuck()) {
-        wait.reason = "this node cannot erase its note, so it joins a cluster but forms none";
+        wait.reason = "this node cannot read or erase its note, so it joins a cluster but forms none";
         wait.advice = "repair the disk of state-directory; cluster.note.failed in the log has the cause";
         return;
     }

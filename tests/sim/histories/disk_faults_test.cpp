@@ -99,9 +99,10 @@ TEST_P(StuckDisk, FromTheStartHoldsUpNoVote) {
 TEST_P(StuckDisk, KeepsItsNodeOutOfABootstrapAndTheNodeSaysSo) {
     player_.apply({0s, GetParam(), {1}, 70s});
     apply_all(player_, "1:off:0-2 5:start:0,1");
-    EXPECT_FALSE(is_any_up_before(player_, 65s, {0, 1}));
+    EXPECT_FALSE(is_any_up_before(player_, 25s, {0, 1}));
     const JoinWait wait = world_[1].daemon().join_wait().value();
     EXPECT_TRUE(contains(wait.reason, "cannot read or erase its note")) << wait.reason;
+    EXPECT_FALSE(is_any_up_before(player_, 65s, {0, 1}));
     EXPECT_TRUE(satisfies(never_splits, player_.finish()));
 }
 
