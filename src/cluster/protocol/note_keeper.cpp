@@ -13,7 +13,7 @@ namespace {
 constexpr Duration note_erase_interval = std::chrono::seconds{1};
 constexpr Duration note_rewrite_interval = std::chrono::seconds{10};
 constexpr Duration note_job_hangs_after = std::chrono::seconds{5};
-/// A bootstrap waits so long for the read. A note that comes later is lost, so a stall must be shorter.
+/// A bootstrap that needs this node waits so long for the read.
 constexpr Duration note_read_max = std::chrono::seconds{30};
 
 std::vector<Uid> elector_uids(const SbrElectorate& electorate) {
@@ -33,7 +33,7 @@ NoteKeeper::Job NoteKeeper::next_job(Instant now, Effects& out) {
     if (job_ != Job::None) {
         if (now - job_began_ < note_job_hangs_after) return Job::None;
         warn("the disk does not answer", now, out);
-        is_unreadable_ = is_unreadable_ || (job_ == Job::Read && now - job_began_ >= note_read_max);
+        is_read_overdue_ = job_ == Job::Read && now - job_began_ >= note_read_max;
         return Job::None;
     }
 
@@ -60,7 +60,7 @@ NoteKeeper::Job NoteKeeper::begin_write() {
 void NoteKeeper::on_read(result<std::optional<ElectorNote>> read, Instant now, Effects& out) {
     MUSTER_ENSURE(std::exchange(job_, Job::None) == Job::Read, "a note is read once, before any other job");
     is_read_ = true;
-    has_trouble_ = false;
+    has_trouble_ = is_read_overdue_ = false;
     if (!read) warn(read.error().message(), now, out);
     is_unreadable_ = is_unreadable_ || !read;
     may_be_on_disk_ = !read || read->has_value();
@@ -181,6 +181,7 @@ std::shared_ptr<const ElectorNote> NoteKeeper::note_for(const UniqueAddress& pro
 }
 
 bool NoteKeeper::hand_over(const UniqueAddress& proposer) {
+    is_unreadable_ = is_unreadable_ || is_read_overdue_;
     if (!is_read_ && !is_unreadable_) return false;
     // The earlier proposer may have used the note, and this one may succeed without it.
     if (!note_for(proposer)) replace_note(nullptr);
@@ -188,6 +189,9 @@ bool NoteKeeper::hand_over(const UniqueAddress& proposer) {
     return is_disk_empty();
 }
 
-void NoteKeeper::discard() { replace_note(nullptr); }
+void NoteKeeper::discard() {
+    is_unreadable_ = is_unreadable_ || is_read_overdue_;
+    replace_note(nullptr);
+}
 
 } // namespace muster

@@ -53,10 +53,12 @@ public:
     // --- a node that is in no cluster
     /// Whether this node has a note, or may have one on disk. It then supports only forced attempts.
     bool holds_back_bootstrap() const noexcept { return note_ != nullptr || !is_disk_empty(); }
-    /// Whether the disk has no note, or has shown that it could erase one.
-    bool can_bootstrap() const noexcept { return is_disk_empty() || (is_disk_proven_ && !has_trouble_); }
-    /// Whether the disk has a note and fails or hangs, which keeps this node out of every bootstrap.
-    bool is_stuck() const noexcept { return has_trouble_ && !is_disk_empty(); }
+    /// Whether the disk has no note, has shown that it could erase one, or has not answered for too long.
+    bool can_bootstrap() const noexcept {
+        return is_disk_empty() || is_read_overdue_ || (is_disk_proven_ && !has_trouble_);
+    }
+    /// Whether a disk that fails or hangs keeps this node out of every bootstrap.
+    bool is_stuck() const noexcept { return has_trouble_ && !can_bootstrap(); }
     /// Null without a note, or if another proposer has got it.
     std::shared_ptr<const ElectorNote> note_for(const UniqueAddress& proposer) const;
     bool has_waited() const noexcept { return has_waited_; }
@@ -93,7 +95,9 @@ private:
     Instant job_began_{};
     ElectorNote written_;
     bool is_read_ = false;
-    /// The read has failed or hangs. The node counts as having no note, and erases what there is when it can.
+    bool is_read_overdue_ = false; ///< and has not ended
+    /// The read has failed, or a bootstrap has gone ahead of it. The node counts as having no note, and
+    /// erases what there is when it can.
     bool is_unreadable_ = false;
     bool may_be_on_disk_ = false; ///< any note
     bool may_own_self_ = false;   ///< a note on disk

@@ -22,6 +22,10 @@ public:
     /// `removed` is as in DecreeBasis.
     void look(const DowningStrategy& strategy, const SbrModel& model, const Gossip& gossip,
               std::span<const UniqueAddress> removed, Instant now);
+    /// The gossip with those electors may have come meanwhile, so the wait begins again.
+    void on_stall(Instant now) noexcept {
+        if (since_) since_ = now;
+    }
 
     /// 0 while a quorum is left, or all electors are known.
     Duration awaited_for(Instant now) const noexcept { return now - since_.value_or(now); }

@@ -182,9 +182,12 @@ TEST_F(Keeper, ANoteThatWasNotReadInTimeCountsAsNoneAndIsErasedWhenTheDiskAllows
     ASSERT_EQ(keeper_.next_job(now_, out_), Job::Read);
     now_ += 29s;
     work();
-    EXPECT_TRUE(keeper_.holds_back_bootstrap());
+    EXPECT_FALSE(keeper_.can_bootstrap());
     now_ += 1s;
     work();
+    EXPECT_TRUE(keeper_.can_bootstrap());
+    EXPECT_TRUE(keeper_.holds_back_bootstrap()) << "until the others are there";
+    keeper_.discard();
     EXPECT_FALSE(keeper_.holds_back_bootstrap());
     keeper_.on_read(disk_, now_, out_);
     work(false, false);

@@ -65,5 +65,21 @@ TEST_F(MispredictedAges, CostNoVoteWithKeepMajority) {
     EXPECT_FALSE(decree_of(KeepMajorityStrategy{}).has_value());
 }
 
+TEST(FirstDecree, WaitsUntilAMemberIsReadyForAVote) {
+    const std::vector<Member> members{member("a", MemberStatus::Joining)};
+    const auto gossip = std::make_shared<const Gossip>(
+        Gossip::from_parts(members, nodes("a"), Reachability{}, VectorClock{}, {}).value());
+    const MembershipState state{node("a"), "default", gossip};
+    SbrModel model(node("a"), "default");
+    model.add(members.front());
+    const SbrSettings settings = settings_of("keep-majority");
+    const KeepMajorityStrategy strategy{};
+    const SbrElectorate none;
+    DecreeBasis basis{settings, strategy, model, state, none};
+    EXPECT_FALSE(next_decree(basis).has_value());
+    basis.ready = nodes("a");
+    EXPECT_EQ(next_decree(basis).value_or(SbrDecree{node("a")}).entries.size(), 1U);
+}
+
 } // namespace
 } // namespace muster::test::decrees

@@ -86,6 +86,17 @@ TEST_P(StuckDisk, OfTheChairStopsNobodyBecauseNoDecreeIsChosenWithoutIt) {
     EXPECT_TRUE(satisfies(stops_nobody, player_.finish()));
 }
 
+TEST_P(StuckDisk, DoesNotKeepAClusterWithoutNotesFromForming) {
+    apply_all(player_, "1:off:0-2");
+    player_.advance_to(2s);
+    for (const std::size_t machine : {0U, 1U, 2U}) world_.wipe_disk(machine);
+    world_.set_disk(1, GetParam() == Kind::Hang ? sim::DiskState::Hung : sim::DiskState::ReadOnly);
+    apply_all(player_, "5:start:0-2");
+    player_.advance_to(40s);
+    EXPECT_EQ(world_.running().size(), 3U);
+    EXPECT_TRUE(world_.agreed()) << world_.disagreement();
+}
+
 TEST_P(StuckDisk, FromTheStartHoldsUpNoVote) {
     player_.apply({0s, GetParam(), {3}});
     // The removal of node 1 needs the vote of node 3.
