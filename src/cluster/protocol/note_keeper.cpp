@@ -127,9 +127,8 @@ void NoteKeeper::on_version(SbrElectoratePtr electorate) {
 }
 
 bool NoteKeeper::may_accept(const SbrDecree& decree) {
-    std::vector<Uid> electors = elector_uids(electorate_->after(decree));
-    if (!electors.empty() && accepted_.size() <= ElectorNote::sets_max)
-        sorted_insert(accepted_, std::move(electors));
+    const std::vector<Uid> electors = elector_uids(electorate_->after(decree));
+    if (!electors.empty() && accepted_.size() <= ElectorNote::sets_max) sorted_insert(accepted_, electors);
     may_be_suspended_ = may_be_suspended_ || !decree.is_in_force;
     update();
     has_refused_ = is_behind();
@@ -152,8 +151,8 @@ void NoteKeeper::update() {
         return replace_note(nullptr);
 
     ElectorNote next{*cluster_, electorate_->id.version, accepted_, {self_}};
-    if (std::vector<Uid> electors = elector_uids(*electorate_); !electors.empty())
-        sorted_insert(next.sets, std::move(electors));
+    if (const std::vector<Uid> electors = elector_uids(*electorate_); !electors.empty())
+        sorted_insert(next.sets, electors);
     if (next.sets.empty()) return;
     if (note_ && note_->cluster == next.cluster) {
         if (note_->version > next.version) return;

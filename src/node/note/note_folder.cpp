@@ -110,15 +110,14 @@ result<void> NoteFolder::sync() {
 }
 
 result<std::optional<ElectorNote>> NoteFolder::read() {
-    const std::optional<ElectorNote> none;
     if (auto ok = lock(); !ok) {
-        if (ok.error() == Errc::not_found) return none;
+        if (ok.error() == Errc::not_found) return std::optional<ElectorNote>{};
         return ok.error();
     }
     if (auto ok = sync(); !ok) return ok.error();
 
     const auto file = inode_identity(locked_->get(), note_name);
-    if (!file && errno == ENOENT) return none;
+    if (!file && errno == ENOENT) return std::optional<ElectorNote>{};
     if (!file) return from_errno(errno, "note " + note_path());
     const auto folder = inode_identity(locked_->get());
     if (!folder) return from_errno(errno, subject());
