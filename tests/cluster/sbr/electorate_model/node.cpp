@@ -94,7 +94,8 @@ void Node::receive(std::size_t from, const Gossip& theirs) {
 
 void Node::receive(const VoteRequest& request, Effects& out) {
     if (is_down()) return;
-    if (request.phase == VotePhase::Poll && CastingVote::owns(request.ballot))
+    if (consultation_.reconfiguration() != nullptr && request.phase == VotePhase::Poll &&
+        CastingVote::owns(request.ballot))
         out.emplace_back(effect::Send{request.from, consultation_.casting_vote().reply_to(
                                                         request, consultation_.mandate().electorate->id)});
     else if (consultation_.on_request(request, model_, out))
