@@ -88,7 +88,7 @@ void TopicWorkload::publish(std::size_t process) {
     if (node.snapshot().shutdown_reason) return;
 
     if (program->topics.subscribing_nodes(healthy_topic) == topic_subscribing_nodes) self.may_publish = true;
-    if (self.may_publish && !node.runtime->paused()) {
+    if (self.may_publish && !node.is_frozen()) {
         const std::string payload = fmt::format("{} {}", process, ++self.published);
         if (program->topics.publish(healthy_topic, text(payload)).value().dropped != 0)
             fail(fmt::format("node {} dropped its publication {}", self.node, self.published));
@@ -99,7 +99,7 @@ void TopicWorkload::publish(std::size_t process) {
 void TopicWorkload::flood(const std::weak_ptr<Program>& flooder, std::size_t sent) {
     const std::shared_ptr<Program> program = flooder.lock();
     if (!program || sent == topic_flood_messages || world_.elapsed() >= traffic_end_) return;
-    if (!world_[1].runtime->paused()) {
+    if (!world_[1].is_frozen()) {
         const std::string payload(topic_flood_message_bytes, 'x');
         program->topics.publish(hung_topic(sent++ % traffic_.hung_topics), text(payload)).value();
     }
