@@ -22,6 +22,10 @@ Value retired_blame() {
     static std::string unused;
     return choice(unused, {"blamed", "all"});
 }
+Value retired_count() {
+    static std::size_t unused = 0;
+    return integer(unused, 1);
+}
 
 struct Retired {
     std::string_view name;
@@ -47,6 +51,7 @@ constexpr std::array retired_table{
     Retired{"eager-deltas", retired_switch, "true", "gossip always sends changes where it can"},
     Retired{"patient-leave", retired_switch, "true",
             "a leaving node always stays a full member until it may go"},
+    Retired{"fast-monitors", retired_count, "3", "all monitors get heartbeats at the same pace"},
     Retired{"failure-detection", nullptr, "classic",
             "members always monitor each other; lan applies, and wan is as slow as classic was"},
     Retired{"seed-ask-again-after", nullptr, "off", "a seed that is not ready is always asked again"},

@@ -46,6 +46,11 @@ void EventPublisher::release_oldest() {
     released_.notify();
 }
 
+void EventPublisher::set_suspected(std::vector<UniqueAddress> nodes) {
+    suspected_ = std::move(nodes);
+    released_.notify();
+}
+
 net::Task<void> EventPublisher::run() {
     while (true) {
         if (net::SendBudget::of_this_thread().iteration_time() < publication_start_max)
@@ -65,6 +70,8 @@ void EventPublisher::deliver() {
         bus_.publish(next.state, std::move(next.events));
         listener_.on_published(std::move(next.state));
     }
+    // Not before the held publications, which may add or remove the suspected members.
+    if (publications_.empty()) bus_.publish_suspected(suspected_);
     complete_up_waiters();
 }
 

@@ -39,6 +39,8 @@ public:
     void hold(State state, std::vector<ClusterEvent> events);
     void release_oldest();
     bool holds_any() const noexcept { return held_ != 0; }
+    /// As ClusterEventBus::publish_suspected(), with the next delivery.
+    void set_suspected(std::vector<UniqueAddress> nodes);
     /// Delivers what is released, until it is cancelled.
     net::Task<void> run();
     /// Delivers what is released now.
@@ -67,6 +69,7 @@ private:
     std::deque<Publication> publications_;
     std::size_t held_ = 0;           ///< the last so many of them
     std::list<UpWaiter> up_waiters_; ///< cancelled ones go when another one comes
+    std::vector<UniqueAddress> suspected_;
     net::Notifier released_;
     net::TimerSlot timer_;
 };

@@ -329,7 +329,6 @@ TEST(Load, NamesOnlySettingsThatExistWhenTwoContradictEachOther) {
         {{"--failover-after=2s", "--acceptable-pause=3s"}, "--acceptable-pause"},
         {{"--alone-after=1ms"}, "--fast-heartbeat-interval and --acceptable-pause: no member"},
         {{"--fast-heartbeat-interval=1h"}, "--heartbeat-interval"},
-        {{"--fast-monitors=50"}, "--monitored-by-nr-of-members"},
         {{"--leave-timeout=1s"}, "--stable-after"},
         {{"--backoff-max=1ms"}, "--backoff-min"},
         {{"--assembly-bytes-max=1MiB", "--frame-bytes-max=1MiB"}, "--frame-bytes-max, which"}};

@@ -36,6 +36,7 @@ const std::vector<RetiredKey> retired_keys{{"defaults", "0.14", {"off", "0.11", 
                                            {"bounded-backlogs", "true", {"false"}},
                                            {"flush-on-leave", "true", {"false"}},
                                            {"pace-bursts", "false", {"true"}},
+                                           {"fast-monitors", "3", {"1", "50"}},
                                            {"withdraw-on-broken-link", "true", {"false"}}};
 
 Config config_from(Program program, Items arguments = {}, Items environment = {}) {

@@ -17,7 +17,6 @@ protected:
             RemoteAdapterConfig config = world.config(i);
             FailureDetectorSettings& detector = config.daemon.cluster.failure_detector;
             detector.monitored_by_nr_of_members = 2;
-            detector.fast_monitors = 2;
             world.start(i, std::move(config));
             ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
         }

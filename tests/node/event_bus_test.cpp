@@ -399,6 +399,81 @@ TEST(ClusterEventBus, SubscribersComeAndGoFromOtherThreadsWithoutGapOrDuplicate)
     EXPECT_EQ(bus.subscriber_count(), 0U);
 }
 
+auto record_suspicions(Names& into) {
+    return [&into](const SuspicionEvent& event) {
+        into.emplace_back(std::holds_alternative<MemberSuspected>(event) ? "suspected " : "responsive ");
+        into.back() += *std::visit([](const auto& one) { return one.member.address().host; }, event);
+    };
+}
+
+TEST(ClusterEventBus, ReportsThePresentSuspicionsAndThenTheirChanges) {
+    Publisher p;
+    p.install({member("a"), member("b"), member("c")});
+    p.bus.publish_suspected({node("b")});
+    Names seen;
+    auto handle = p.bus.subscribe(EventCategory::Suspicion, record_suspicions(seen));
+    handle.unsubscribe(EventCategory::Member);
+    p.bus.publish_suspected({node("c")});
+    p.install({member("a"), member("b")});
+    p.bus.publish_suspected({});
+    handle.unsubscribe();
+    p.bus.publish_suspected({node("b")});
+    EXPECT_EQ(seen, (Names{"suspected b", "responsive b", "suspected c"}));
+    EXPECT_EQ(p.bus.subscriber_count(), 0U);
+}
+
+TEST(ClusterEventBus, GivesASlowSubscriberOnlyTheSuspicionsThatLast) {
+    Manual thread;
+    Publisher p{{.executor = thread.executor()}};
+    p.install({member("a"), member("b"), member("c")});
+    Names seen;
+    const auto handle = p.bus.subscribe(EventCategory::Suspicion, record_suspicions(seen));
+    p.bus.publish_suspected({node("b")});
+    p.bus.publish_suspected({node("c")});
+    thread.run();
+    EXPECT_EQ(seen, Names{"suspected c"});
+}
+
+/// As a program of 0.15.0 may have it: one overload for each event, and none for any other.
+struct EveryClusterEvent {
+    void operator()(const MemberJoined& /*event*/) { ++events; }
+    void operator()(const MemberWeaklyUp& /*event*/) { ++events; }
+    void operator()(const MemberUp& /*event*/) { ++events; }
+    void operator()(const MemberLeft& /*event*/) { ++events; }
+    void operator()(const MemberExited& /*event*/) { ++events; }
+    void operator()(const MemberDowned& /*event*/) { ++events; }
+    void operator()(const MemberPreparingForShutdown& /*event*/) { ++events; }
+    void operator()(const MemberReadyForShutdown& /*event*/) { ++events; }
+    void operator()(const MemberRemoved& /*event*/) { ++events; }
+    void operator()(const UnreachableMember& /*event*/) { ++events; }
+    void operator()(const ReachableMember& /*event*/) { ++events; }
+    void operator()(const UnreachableDataCenter& /*event*/) { ++events; }
+    void operator()(const ReachableDataCenter& /*event*/) { ++events; }
+    void operator()(const LeaderChanged& /*event*/) { ++events; }
+    void operator()(const RoleLeaderChanged& /*event*/) { ++events; }
+    void operator()(const Convergence& /*event*/) { ++events; }
+    void operator()(const ClusterShuttingDown& /*event*/) { ++events; }
+    void operator()(const MemberTombstonesChanged& /*event*/) { ++events; }
+    void operator()(const SeenChanged& /*event*/) { ++events; }
+    void operator()(const ReachabilityChanged& /*event*/) { ++events; }
+    int events = 0;
+};
+
+TEST(ClusterEventBus, ShowsNoSuspicionToAProgramThatVisitsEveryClusterEvent) {
+    Publisher p;
+    p.install({member("a"), member("b")});
+    EveryClusterEvent visitor;
+    const auto visit = [&visitor](const auto& event) { std::visit(visitor, event); };
+    const auto plain = p.bus.subscribe(visit);
+    const auto all = p.bus.subscribe(EventCategory::All, visit);
+    const auto others = p.bus.subscribe(~EventCategory::Member, visit);
+    p.bus.publish_suspected({node("b")});
+    p.bus.publish_suspected({});
+    EXPECT_EQ(visitor.events, 0);
+    p.bus.publish(ClusterShuttingDown{});
+    EXPECT_EQ(visitor.events, 3);
+}
+
 TEST(ReferenceNames, AClusterEventBusDeliversUntilTheSubscriptionHandleIsGone) {
     ClusterEventBus bus;
     std::vector<std::string> heard;

@@ -3,6 +3,7 @@
 #include "../support/short_times.hpp"
 #include "base/failed_asks.hpp"
 #include "lane_holds.hpp"
+#include "node/messaging/awaited_nodes.hpp"
 #include "node/node_internals.hpp"
 #include "transport/sending/asks_in_frames.hpp"
 #include "wire/compact_tell.hpp"
@@ -113,6 +114,41 @@ TEST_F(UnreachableNodes, FailAWaitingAskOnlyIfItHasTheOption) {
     world[2].runtime->resume();
     EXPECT_EQ(after(5s), thrice("done"));
     EXPECT_EQ(ran, 6) << "an ask that has failed with reset may run";
+}
+
+TEST_F(UnreachableNodes, AreSuspectedFirstWhichFailsOnlyTheAsksWithThatOption) {
+    world.network.run_for(3s); // the heartbeats begin
+    world[2].runtime->pause();
+    ask(at(2), fast);
+    ask(at(2), {.fail_if_suspected = true});
+    EXPECT_EQ(after(60ms), thrice("reset"));
+    ask(at(2), fast);
+    ask(at(2), {.fail_if_suspected = true});
+    EXPECT_EQ(after(10ms), thrice("unreachable"));
+
+    world[2].runtime->resume();
+    EXPECT_EQ(after(1s), Outcomes(6, "done"));
+    EXPECT_EQ(ran, 9);
+}
+
+TEST(AwaitedNodes, GetPingsAtDoublingPausesWhichEachAskBeginsAnew) {
+    const Address node = Address::remote("tcp", "cluster", "b", 1);
+    AwaitedNodes awaited;
+    auto pings_until = [&, now = Instant{}](Duration end) mutable {
+        std::vector<std::int64_t> times_ms;
+        for (; now < Instant{end}; now += 1ms)
+            if (!awaited.tick(now).empty()) times_ms.push_back(now.time_since_epoch() / 1ms);
+        return times_ms;
+    };
+    EXPECT_TRUE(awaited.add(node));
+    EXPECT_THAT(pings_until(1s), testing::ElementsAre(20, 40, 80, 160, 320, 640));
+    EXPECT_EQ(awaited.next_tick(), Instant::max());
+    EXPECT_TRUE(awaited.add(node));
+    EXPECT_THAT(pings_until(1050ms), testing::ElementsAre(1020, 1040));
+    awaited.remove(node);
+    awaited.remove(node);
+    EXPECT_THAT(pings_until(2s), testing::IsEmpty());
+    EXPECT_EQ(awaited.next_tick(), Instant::max());
 }
 
 TEST_F(UnreachableNodes, GetNoAskWithTheOptionUntilTheyAreBack) {

@@ -172,7 +172,7 @@ TEST_F(FailoverAfter, TakesEffectWhenTheLastMemberWithoutItHasLeft) {
     EXPECT_EQ(total("node.ownership.expiries"), 0);
     leave(without);
     EXPECT_EQ(wait_left(without), "ok");
-    world->run_for(2s); // the new neighbours change to fast heartbeats
+    world->run_for(2s); // the new neighbours settle their heartbeats
     world->pause(2, 3500ms);
     EXPECT_TRUE(is_removed_within(2, 3s));
 }

@@ -355,7 +355,6 @@ protected:
     static FailureDetectorSettings watched_by(std::size_t members) {
         FailureDetectorSettings detector;
         detector.monitored_by_nr_of_members = members;
-        detector.fast_monitors = 2;
         return detector;
     }
     /// Makes the checker believe that a node was started with this setting.

@@ -43,7 +43,6 @@ TEST(SimHiccups, ANarrowOrDistantLinkBetweenNonNeighboursRaisesNoAlarm) {
     for (const LinkFaults& slow : {narrow, distant}) {
         WorldOptions options{.nodes = 6};
         options.config.daemon.cluster.failure_detector.monitored_by_nr_of_members = 2;
-        options.config.daemon.cluster.failure_detector.fast_monitors = 2;
         World world(options);
         world.start_all();
         ASSERT_TRUE(world.run_until_agreed(30s));

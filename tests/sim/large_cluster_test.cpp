@@ -98,7 +98,7 @@ TEST(LargeCluster, RemovesTheKilledRackOfItsLeaderSoonAfterCrashAfter) {
     EXPECT_TRUE(settles(world, size - rack, 6500ms)) << world.disagreement();
 }
 
-/// Some members of the zone lose all their fast monitors, and are accused when most others are unreachable.
+/// Some members of the zone lose most of their monitors, and are accused when most others are unreachable.
 TEST(LargeCluster, HasANewLeaderSoonAfterTheZoneOfTheOldOneLosesPower) {
     constexpr std::size_t size = 300;
     World world{options_with_only_crash_after(size)};

@@ -14,6 +14,8 @@
 #include <optional>
 #include <string>
 #include <type_traits>
+#include <utility>
+#include <variant>
 #include <vector>
 
 namespace muster {
@@ -38,7 +40,8 @@ enum class EventCategory : std::uint32_t {
     Tombstones = 1U << 7,        ///< MemberTombstonesChanged
     Seen = 1U << 8,              ///< SeenChanged
     ReachabilityTable = 1U << 9, ///< ReachabilityChanged
-    All = (1U << 10) - 1,
+    All = (1U << 10) - 1,        ///< every ClusterEvent
+    Suspicion = 1U << 10,        ///< SuspicionEvent, which needs a subscription of its own
 };
 constexpr EventCategory operator|(EventCategory a, EventCategory b) noexcept {
     return EventCategory{static_cast<std::uint32_t>(a) | static_cast<std::uint32_t>(b)};
@@ -50,6 +53,19 @@ constexpr EventCategory operator~(EventCategory a) noexcept {
     return EventCategory{~static_cast<std::uint32_t>(a)} & EventCategory::All;
 }
 EventCategory category_of(const ClusterEvent& event) noexcept;
+
+/// A heartbeat of the member is overdue at this node, usually within 50 ms of a freeze (protocol.md §12.13).
+/// Most suspicions are hiccups, and end within milliseconds. No other node learns of one. A node suspects
+/// only the members that it monitors, and those for which an ask with fail_if_suspected waits.
+struct MemberSuspected {
+    Member member;
+};
+/// A suspected member has been heard again. One that is removed first has only its MemberRemoved.
+struct MemberResponsive {
+    Member member;
+};
+/// Not part of ClusterEvent, whose events describe the state that all members share.
+using SuspicionEvent = std::variant<MemberSuspected, MemberResponsive>;
 
 /// The first message of a subscription as snapshot.
 struct CurrentClusterState {
@@ -147,6 +163,9 @@ public:
     /// Publishes the events that led to `state`, in order (§14.1).
     void publish(std::shared_ptr<const MembershipState> state, std::vector<ClusterEvent> events);
 
+    /// Publishes which members of the last state are suspected now. `nodes` is sorted.
+    void publish_suspected(const std::vector<UniqueAddress>& nodes);
+
     /// All events from now on (the reference's form).
     [[nodiscard]] SubscriptionHandle subscribe(EventCallback on_event);
     [[nodiscard]] SubscriptionHandle subscribe(EventCategory categories, EventCallback on_event,
@@ -155,6 +174,16 @@ public:
     [[nodiscard]] SubscriptionHandle subscribe(EventCategory categories, SnapshotCallback on_snapshot,
                                                EventCallback on_event);
     [[nodiscard]] SubscriptionHandle subscribe(Subscriber subscriber);
+
+    /// Subscribes to suspicions, beginning with the present ones. A slow subscriber misses those that have
+    /// ended meanwhile. `category` must be EventCategory::Suspicion alone, which the other forms must not
+    /// get. The callback names its parameter's type, because one with `auto` is taken for ClusterEvent.
+    template <class Callback>
+        requires(!std::invocable<Callback&, const ClusterEvent&>) &&
+                std::invocable<Callback&, const SuspicionEvent&>
+    [[nodiscard]] SubscriptionHandle subscribe(EventCategory category, Callback on_event) {
+        return subscribe_to_suspicions(category, std::move(on_event));
+    }
 
     /// Subscribes for a coroutine, which awaits the events one by one. With InitialState::Events, the first
     /// events describe the current state, and the later ones follow without gap or duplicate.
@@ -182,6 +211,9 @@ private:
     void follow_credible_records();
     /// To be called before the bus is used.
     void set_node(std::shared_ptr<const detail::BusNode> node) noexcept;
+
+    using SuspicionCallback = SyncFunction<void(const SuspicionEvent&)>;
+    SubscriptionHandle subscribe_to_suspicions(EventCategory category, SuspicionCallback on_event);
 
     // For the readers.
     friend class detail::ClusterEventQueue;

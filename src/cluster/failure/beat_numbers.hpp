@@ -18,6 +18,8 @@ public:
         ++unheard_;
         return sent_ = static_cast<std::uint8_t>(sent_ % 255 + 1);
     }
+    /// For a ping, which must not shorten the time that the peer has for its echo.
+    std::uint8_t last() const noexcept { return sent_ == 0 ? std::uint8_t{1} : sent_; }
     /// The peer's last number; 0: none yet.
     std::uint8_t heard() const noexcept { return heard_; }
 

@@ -13,4 +13,5 @@ inline constexpr std::string_view sent = "cluster.heartbeat.sent";
 inline constexpr std::string_view received = "cluster.heartbeat.received";
 inline constexpr std::string_view unproven = "cluster.heartbeat.unproven";
 inline constexpr std::string_view asked = "cluster.silence.asked";
+inline constexpr std::string_view suspicions = "cluster.suspicions";
 } // namespace muster::heartbeat_code

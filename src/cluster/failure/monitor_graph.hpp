@@ -14,7 +14,7 @@ namespace muster {
 /// A node that monitors another one and is monitored by it.
 struct Neighbour {
     UniqueAddress node;
-    bool is_fast = false; ///< heartbeats between the two go at fast_heartbeat_interval
+    bool is_on_ring = false; ///< both vote
     bool operator==(const Neighbour&) const = default;
 };
 
@@ -46,9 +46,8 @@ struct Neighbourhood {
 /// member that comes or goes moves its own links only.
 class MonitorGraph {
 public:
-    /// Each ring gives a member two monitors. An odd `monitored_by` counts as the next even number; an odd
-    /// `fast_monitors` is the mean, and two is the least. Both > 0.
-    MonitorGraph(std::size_t monitored_by, std::size_t fast_monitors) noexcept;
+    /// Each ring gives a member two monitors. An odd `monitored_by` counts as the next even number. > 0.
+    explicit MonitorGraph(std::size_t monitored_by) noexcept;
 
     struct Members {
         std::span<const Member> all;
@@ -68,7 +67,6 @@ private:
     Neighbourhood on_rings(const UniqueAddress& of, const Members& members) const;
 
     std::size_t monitored_by_;
-    std::size_t fast_monitors_;
     std::size_t rings_;
 };
 

@@ -23,7 +23,7 @@ bool may_have_broken_link(const SbrModel& model) {
 /// The replacements of unreachable monitors do not count.
 bool reaches_most_monitors(const SbrModel& model, std::size_t count) {
     const std::vector<Neighbour> monitors =
-        MonitorGraph{count, 1}.around(model.self(), {model.all_members(), model.self_data_center()}).nodes;
+        MonitorGraph{count}.around(model.self(), {model.all_members(), model.self_data_center()}).nodes;
     const auto lost = std::ranges::count_if(monitors, [&](const Neighbour& monitor) {
         return sorted_contains(model.unreachable(), monitor.node);
     });

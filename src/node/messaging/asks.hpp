@@ -3,6 +3,7 @@
 /// The questions of one node that wait for an answer (wire.md, Questions).
 #include "ask_diagnosis.hpp"
 #include "ask_failure.hpp"
+#include "awaited_nodes.hpp"
 #include "base/actor_arena.hpp"
 #include "base/brief_mutex.hpp"
 #include "base/shares.hpp"
@@ -61,13 +62,14 @@ public:
     /// The first two are asks of muster's services, which repeat lost messages and count failures themselves.
     enum class Kind : std::uint8_t {
         Plain,
-        Movable,     ///< it may be handed to another member, which then answers it
-        Application, ///< of ClusterDaemonHandle::async_ask
-        FailFast,    ///< the same with AskOptions::fail_fast
+        Movable,         ///< it may be handed to another member, which then answers it
+        Application,     ///< of ClusterDaemonHandle::async_ask
+        FailFast,        ///< the same with AskOptions::fail_fast
+        FailIfSuspected, ///< the same with AskOptions::fail_if_suspected
     };
-    static constexpr bool is_of_application(Kind kind) noexcept {
-        return kind == Kind::Application || kind == Kind::FailFast;
-    }
+    // Each of the last three kinds includes the one before it.
+    static constexpr bool is_of_application(Kind kind) noexcept { return kind >= Kind::Application; }
+    static constexpr bool fails_fast(Kind kind) noexcept { return kind >= Kind::FailFast; }
     /// An Error without its subject.
     struct Cause {
         Errc code;
@@ -86,7 +88,7 @@ public:
     };
     struct Added {
         std::uint64_t number = 0;
-        bool is_next = false; ///< no earlier deadline is known: call expire() at this one
+        bool is_next = false; ///< expire() has work sooner than it has said
     };
     /// `uid`: the incarnation that is asked, if known. Nothing, and `asker` is left, when too many wait.
     std::optional<Added> add(const ActorAddress& to, std::optional<Uid> uid, Instant deadline, Asker& asker,
@@ -105,8 +107,12 @@ public:
     /// Nobody will answer there any more. `has_successor`: another incarnation lives at the address, so a
     /// question to whoever lives there goes on.
     void end_of(const UniqueAddress& node, bool has_successor, End end = End::Failed);
-    /// Fails the FailFast asks to the nodes for which `is_lost` holds. It is called under the lock.
-    void fail_fast(const std::function<bool(const Address&)>& is_lost, Cause cause);
+    /// Fails the asks of the kind `from` and of later ones to the nodes for which `is_lost` holds. It is
+    /// called under the lock.
+    void fail_fast(const std::function<bool(const Address&)>& is_lost, Cause cause,
+                   Kind from = Kind::FailFast);
+    /// expire() tells `observer` which nodes are due for a ping (see AwaitedNodes). Before the first ask.
+    void on_awaited(std::function<void(std::vector<Address>)> observer) { on_awaited_ = std::move(observer); }
     /// Fails the application's asks to `peer`, with which there will be no further session.
     void end_of_session(const UniqueAddress& peer);
     /// Fails those of `numbers` that are the application's asks to `node`.
@@ -120,7 +126,7 @@ public:
 
     bool is_closed() const;
     std::size_t waiting() const;
-    /// Whether any FailFast ask waits.
+    /// Whether any ask waits that fails_fast().
     bool has_fail_fast() const;
 
 private:
@@ -187,6 +193,8 @@ private:
     std::uint64_t uncounted_ = 0;
     Instant armed_ = Instant::max();
     bool closed_ = false;
+    AwaitedNodes awaited_; ///< by FailIfSuspected asks
+    std::function<void(std::vector<Address>)> on_awaited_;
 };
 
 } // namespace muster

@@ -45,6 +45,13 @@ public:
             known.is_unreachable = is_unreachable_at(members, *members.state(), to.node());
         return *known.is_unreachable;
     }
+    /// As PublishedState::is_suspected() for the node of `to`.
+    bool is_suspected(const PublishedState& members, const ActorAddress& to) {
+        const std::scoped_lock lock{mutex_};
+        Known& known = look_up(members, to);
+        if (!known.is_suspected) known.is_suspected = members.is_suspected(to.node());
+        return *known.is_suspected;
+    }
 
 private:
     struct Known {
@@ -52,6 +59,7 @@ private:
         ActorAddress actor; ///< keeps `node`
         std::optional<Uid> uid;
         std::optional<bool> is_unreachable; ///< absent until an ask needs it
+        std::optional<bool> is_suspected{}; ///< likewise
     };
 
     Known& look_up(const PublishedState& members, const ActorAddress& to) {

@@ -52,7 +52,7 @@ TEST(NonVotingMember, HasThreeVotingNeighboursAndMovesNoLinkBetweenThem) {
     for (int i = 0; i < 100; ++i) all.push_back(gateway(node("g" + std::to_string(i)), 100 + i));
     std::ranges::sort(voters);
     std::ranges::sort(all);
-    const MonitorGraph graph{9, 3};
+    const MonitorGraph graph{9};
     for (const Member& one : all) {
         auto neighbours = graph.around(one.unique_address(), {all, DEFAULT_DC}).nodes;
         for (const Neighbour& other : neighbours)

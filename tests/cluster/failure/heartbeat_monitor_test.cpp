@@ -228,7 +228,7 @@ TEST(MutualHeartbeats, WarnOfStarvationWhenTheirTimerIsFarTooLate) {
 void let_c_accuse_b(Monitored& m) {
     m.publish({up("a"), up("b"), up("c")});
     m.publish({up("a"), up("b"), up("c")}, 100, Reachability{}.unreachable(node("c"), node("b")));
-    m.monitor.mutual().on_beat(Beat{node("c"), 1, 0, 0, false}, at(9'900), m.effects);
+    m.monitor.mutual().on_beat(Beat{node("c"), 1, 0, 0, false}, at(9'950), m.effects);
 }
 
 TEST(MutualHeartbeats, AskAnewAboutASilentMemberThatOthersHaveHeard) {
@@ -449,7 +449,7 @@ TEST(MutualHeartbeats, GoOnWithoutALeaderThatIsLateAndFollowItAgain) {
     b.wait(500);
     b.hear_leader();
     b.lead(1, 200);
-    EXPECT_EQ(b.sent_ms, (std::vector<std::int64_t>{2210, 2420, 2500, 2700}));
+    EXPECT_EQ(b.sent_ms, (std::vector<std::int64_t>{2208, 2416, 2500, 2700}));
 }
 
 TEST(MutualHeartbeats, FollowOnlyOneOfABurstOfHeartbeats) {
@@ -469,9 +469,9 @@ TEST(MutualHeartbeats, NoticeTheirOwnStallAlthoughTheyHearTheLeaderFirst) {
     Follower b;
     b.ms += 1000;
     b.hear_leader();
-    ASSERT_EQ(b.timer_ms, 2210) << "the overdue timer stays";
+    ASSERT_EQ(b.timer_ms, 2208) << "the overdue timer stays";
     b.fire_timer();
-    EXPECT_EQ(b.heartbeats.lateness(), Duration{milliseconds{790}});
+    EXPECT_EQ(b.heartbeats.lateness(), Duration{std::chrono::microseconds{792'500}});
 }
 
 TEST(MutualHeartbeats, SlowDownWhileTheirTimerIsLateAgainAndAgain) {
@@ -692,7 +692,6 @@ TEST(MutualHeartbeats, GiveALinkItsTimeUnlessAnEarlyVerdictNeedsASecondAccuser) 
 
     ClusterSettings few_monitors;
     few_monitors.failure_detector.monitored_by_nr_of_members = 1;
-    few_monitors.failure_detector.fast_monitors = 1;
     AwaitedLink large{few_monitors};
     large.accuse(500);
     ASSERT_TRUE(large.m.monitor.mutual().is_active(node("b")));
@@ -719,7 +718,6 @@ TEST(MutualHeartbeats, CountFromTheHandshakeOn) {
 TEST(MutualHeartbeats, GoOnWithANeighbourWhenAnotherIncarnationComesToItsAddress) {
     ClusterSettings settings;
     settings.failure_detector.monitored_by_nr_of_members = 1;
-    settings.failure_detector.fast_monitors = 1;
     int apart = 0;
     for (std::int64_t uid = 2; uid < 12; ++uid) {
         Monitored m{settings};
@@ -742,7 +740,6 @@ TEST(MutualHeartbeats, GoOnWithANeighbourWhenAnotherIncarnationComesToItsAddress
 TEST(MutualHeartbeats, GiveLinksNoTimeWhenNobodyJoins) {
     ClusterSettings settings;
     settings.failure_detector.monitored_by_nr_of_members = 1;
-    settings.failure_detector.fast_monitors = 1;
     Monitored m{settings};
     MutualHeartbeats& heartbeats = m.monitor.mutual();
     heartbeats.expect_links(std::chrono::seconds{10}, not_linked);

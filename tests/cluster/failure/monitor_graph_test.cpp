@@ -35,9 +35,8 @@ struct Graph {
                             {.all = all, .data_center = "default", .unreachable = unreachable})
                     .nodes;
     }
-    bool has(const UniqueAddress& a, const UniqueAddress& b, std::optional<bool> fast = {}) const {
-        return std::ranges::any_of(
-            of.at(a), [&](const Neighbour& n) { return n.node == b && (!fast || n.is_fast == *fast); });
+    bool has(const UniqueAddress& a, const UniqueAddress& b) const {
+        return std::ranges::count(of.at(a), b, &Neighbour::node) != 0;
     }
     std::size_t links() const {
         std::size_t count = 0;
@@ -59,18 +58,17 @@ struct Graph {
         return found.size();
     }
 
-    MonitorGraph rule{9, 3};
+    MonitorGraph rule{9};
     std::vector<Member> all;
     std::vector<UniqueAddress> unreachable;
     std::map<UniqueAddress, std::vector<Neighbour>> of;
 };
 
-TEST(MonitorGraph, IsMutualAndBothEndsAgreeOnThePace) {
+TEST(MonitorGraph, IsMutual) {
     for (const std::size_t size : {2U, 3U, 10U, 11U, 25U, 100U}) {
         const Graph graph(members(size));
         for (const auto& [node, neighbours] : graph.of)
-            for (const Neighbour& n : neighbours)
-                EXPECT_TRUE(graph.has(n.node, node, n.is_fast)) << "of " << size;
+            for (const Neighbour& n : neighbours) EXPECT_TRUE(graph.has(n.node, node)) << "of " << size;
     }
 }
 
@@ -79,17 +77,12 @@ TEST(MonitorGraph, AFewMembersAllMonitorEachOther) {
         EXPECT_EQ(Graph(members(size)).links(), size * (size - 1) / 2);
 }
 
-TEST(MonitorGraph, EveryMemberHasSomeTenMonitorsOfWhomThreeAreFastAndNeverLessThanTwo) {
+TEST(MonitorGraph, EveryMemberHasSomeTenMonitors) {
     const Graph graph(members(400));
-    std::size_t fast = 0;
     for (const auto& [node, neighbours] : graph.of) {
-        const auto own = static_cast<std::size_t>(std::ranges::count(neighbours, true, &Neighbour::is_fast));
-        EXPECT_GE(own, 2U);
         EXPECT_LE(neighbours.size(), 10U);
         EXPECT_GE(neighbours.size(), 8U);
-        fast += own;
     }
-    EXPECT_NEAR(static_cast<double>(fast) / 400, 3.0, 0.15);
     EXPECT_NEAR(static_cast<double>(graph.links()) / 200, 10.0, 0.2);
 }
 

@@ -173,7 +173,7 @@ struct Bystanders : SharedRollCall {
     }
     const UniqueAddress& node_at(std::size_t i) const { return members[i].unique_address(); }
     std::vector<Neighbour> monitors_of(std::size_t i) const {
-        return MonitorGraph{monitors, 1}.around(node_at(i), {members, "default"}).nodes;
+        return MonitorGraph{monitors}.around(node_at(i), {members, "default"}).nodes;
     }
     bool stands_by(std::size_t i) const { return is_bystander(*strategy, models[i], monitors); }
 };

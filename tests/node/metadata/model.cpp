@@ -53,7 +53,7 @@ std::vector<UniqueAddress> MetadataModel::monitored_by(const Node& node) const {
     if (!node.view->has_member(node.address)) return monitored;
 
     const auto unreachable = state.dc_reach_no_outside().all_unreachable_or_terminated();
-    const MonitorGraph graph{detector_.monitored_by_nr_of_members, detector_.fast_monitors};
+    const MonitorGraph graph{detector_.monitored_by_nr_of_members};
     for (const Neighbour& one :
          graph.around(node.address, {members, node.traits.data_center, unreachable}).nodes)
         monitored.push_back(one.node);

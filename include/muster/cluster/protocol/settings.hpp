@@ -29,9 +29,8 @@ struct FailureDetectorSettings {
     std::size_t monitored_by_nr_of_members = 9;                ///< > 0
     std::chrono::milliseconds expected_response_after{1000};   ///< > 0
 
-    /// Between heartbeats of fast neighbours. > 0, at most heartbeat_interval.
+    /// In this time a node exchanges heartbeats with four of its neighbours. > 0, at most heartbeat_interval.
     std::chrono::milliseconds fast_heartbeat_interval{200};
-    std::size_t fast_monitors = 3; ///< 1 to monitored_by_nr_of_members
     /// How long the other monitors of a silent member are waited for. > 0.
     std::chrono::milliseconds confirm_within{100};
     /// The silence after which a monitor believes itself although nobody confirms it. At least
