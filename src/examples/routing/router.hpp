@@ -21,9 +21,10 @@ using Reply = muster::result<muster::Answer>;
 /// Use it on one thread or strand. It must outlive its calls, and the node must outlive it.
 class Router {
     auto ask(const muster::UniqueAddress& provider, const std::string& text, milliseconds timeout,
-             auto token) {
+             bool may_go_elsewhere, auto token) {
         const auto to = muster::ActorAddress::of(provider.address(), path_).value();
-        return node_.async_ask(to, muster::text(text), timeout, {.fail_fast = true}, token);
+        return node_.async_ask(to, muster::text(text), timeout,
+                               {.fail_fast = true, .fail_if_suspected = may_go_elsewhere}, token);
     }
 
 public:
@@ -43,9 +44,9 @@ public:
 
     /// One reply or error for each available provider.
     asio::awaitable<std::vector<Reply>> survey(std::string text, milliseconds timeout) {
-        std::vector<decltype(ask({}, text, timeout, asio::deferred))> asks;
-        for (const Candidate& one : providers())
-            asks.push_back(ask(one.member, text, timeout, asio::deferred));
+        std::vector<decltype(ask({}, text, timeout, false, asio::deferred))> asks;
+        for (const Candidate& one : providers(node_.snapshot().available_members()))
+            asks.push_back(ask(one.member, text, timeout, false, asio::deferred));
         if (asks.empty()) co_return std::vector<Reply>{};
         auto group = asio::experimental::make_parallel_group(std::move(asks));
         auto all = co_await group.async_wait(asio::experimental::wait_for_all(), asio::use_awaitable);
@@ -67,9 +68,9 @@ private:
         muster::Error last_error{muster::Errc::not_found, "job", "no provider is available"};
     };
 
-    std::vector<Candidate> providers() const {
+    std::vector<Candidate> providers(const std::vector<muster::Member>& members) const {
         std::vector<Candidate> found;
-        for (const muster::Member& member : node_.snapshot().available_members()) {
+        for (const muster::Member& member : members) {
             const muster::MemberMetadata metadata = node_.metadata_of(member.unique_address());
             const auto entry = metadata.find(key_);
             if (int load = 0; entry != metadata.end() && std::istringstream{entry->second} >> load)
@@ -78,11 +79,19 @@ private:
         return found;
     }
 
-    /// The better of two random providers that the job has not tried.
-    muster::UniqueAddress choose(const Job& job) {
-        std::vector<Candidate> left = providers();
+    std::vector<Candidate> untried(const Job& job, const std::vector<muster::Member>& members) const {
+        if (job.tried.size() == attempts_max) return {};
+        std::vector<Candidate> left = providers(members);
         std::erase_if(left, [&job](const Candidate& one) { return job.tried.contains(one.member); });
-        if (left.empty() || job.tried.size() == attempts_max) throw std::runtime_error{"no provider is left"};
+        return left;
+    }
+
+    /// The better of two random providers that the job has not tried. Suspected ones come last.
+    muster::UniqueAddress choose(const Job& job) {
+        const muster::DaemonSnapshot now = node_.snapshot();
+        std::vector<Candidate> left = untried(job, now.responsive_members());
+        if (left.empty()) left = untried(job, now.available_members());
+        if (left.empty()) throw std::runtime_error{"no provider is left"};
         std::ranges::shuffle(left, random_);
         return std::ranges::min(left.front(), left.back(), {}, &Candidate::load).member;
     }
@@ -96,7 +105,8 @@ private:
             const muster::UniqueAddress provider = choose(job);
             job.tried.insert(provider);
             const auto time_left = std::chrono::ceil<milliseconds>(job.deadline - Clock::now());
-            Reply reply = co_await ask(provider, job.text, time_left, asio::use_awaitable);
+            const bool may_go_elsewhere = !untried(job, node_.snapshot().responsive_members()).empty();
+            Reply reply = co_await ask(provider, job.text, time_left, may_go_elsewhere, asio::use_awaitable);
             if (reply || reply.error() == muster::Errc::application) co_return reply;
             job.last_error = reply.error();
         }

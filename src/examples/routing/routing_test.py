@@ -123,7 +123,8 @@ class Routing(unittest.TestCase):
             self.assertRegex(self.nodes[1].ask(line), '^error: .*send a number')
         for _ in range(30):
             self.assertEqual(self.nodes[1].ask('100'), '25')
-        self.assertEqual(sum(self.nodes[0].survey().values()), 30)
+        # A job runs twice if its provider is suspected meanwhile. With the bad ones they would be 35.
+        self.assertIn(sum(self.nodes[0].survey().values()), range(30, 35))
 
     def test_a_kill_loses_no_job(self) -> None:
         victim = self.nodes[0]
