@@ -146,6 +146,7 @@ private:
     bool is_stand_in_due() const;
     std::vector<UniqueAddress> repair_targets(Instant now, Effects& out);
     Duration interval(Instant now) const;
+    bool may_run_ahead() const noexcept;
     Instant forward_allowed_at(Instant now) const;
     void set_forward_timer(Instant due, Instant now, Effects& out);
     /// Sends the batch of the leader's broadcast that is due, if any, and sets the timer for the next one.
@@ -181,6 +182,8 @@ private:
     bool hurries_ = true;               ///< with version_, or one before it that was not forwarded
     std::optional<Instant> forward_at_; ///< when the forward timer is due
     std::optional<Instant> last_forward_;
+    /// A token bucket, from which every forwarding takes one. It gains one per eager-interval-min.
+    Instant next_token_at_ = Instant::min();
     ChangeKind change_kind_ = ChangeKind::Records; ///< of what has not been forwarded
     bool is_author_ = false;                       ///< of a change that the leader is not known to have
     /// An own change, such as the first record about a member, has been sent only to the leader.

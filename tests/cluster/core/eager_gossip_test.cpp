@@ -117,6 +117,46 @@ TEST(EagerGossipSubject, WhatComesTooSoonIsSentTogetherWhenTheTimerFires) {
     EXPECT_EQ(targets<GossipEnvelope>(node.out), (std::vector{b.address(), c.address()}));
 }
 
+/// The milliseconds for which each of six changes waits. Node d makes one as soon as it has sent the last.
+std::vector<std::int64_t> waits_of_changes(EagerOf& node, Duration now, ChangeKind kind,
+                                           Origin origin = Origin::Here) {
+    std::vector<std::int64_t> waits;
+    while (waits.size() < 6) {
+        node.out.clear();
+        node.core.held().install(node.core.gossip().increment(d).only_seen(d), origin);
+        node.core.held().publish();
+        if (kind == ChangeKind::Members) node.eager.note_member_change();
+        node.finish(now);
+        const bool is_sent = !targets<GossipEnvelope>(node.out).empty();
+        const Duration wait = is_sent ? Duration{} : of_type<effect::SetTimer>(node.out).back().delay;
+        waits.push_back(wait / milliseconds{1});
+        now += wait;
+        node.eager.on_forward_timer(at(now).monotonic, node.out);
+        node.finish(now);
+    }
+    return waits;
+}
+
+TEST(EagerGossipSubject, ChangesOfMembersRunThreeForwardsAheadOfTheIntervalAfterEachCalm) {
+    EagerOf node(d);
+    for (const int second : {1, 2})
+        EXPECT_EQ(waits_of_changes(node, seconds{second}, ChangeKind::Members),
+                  (std::vector<std::int64_t>{0, 0, 0, 0, 5, 5}));
+}
+
+TEST(EagerGossipSubject, RecordsMergedVersionsAndALateNodeKeepTheInterval) {
+    const std::vector<std::int64_t> paced{0, 5, 5, 5, 5, 5};
+    EagerOf accusing(d);
+    EXPECT_EQ(waits_of_changes(accusing, seconds{1}, ChangeKind::Records), paced);
+
+    EagerOf merging(d);
+    EXPECT_EQ(waits_of_changes(merging, seconds{1}, ChangeKind::Members, Origin::Merged), paced);
+
+    EagerOf late(d);
+    late.health.on_timer(at(milliseconds{800}).monotonic, at(seconds{1}).monotonic, late.out);
+    EXPECT_EQ(waits_of_changes(late, seconds{1}, ChangeKind::Members), paced);
+}
+
 TEST(EagerGossipSubject, TheLeaderRepairsWhenAcksNoLongerComeAndNotWhileTheyDo) {
     EagerOf node(a);
     node.change(node.core.gossip().increment(a));

@@ -105,6 +105,34 @@ TEST_P(Sizes, ACrashIsAgreedOnWithinMillisecondsOfItsEvidence) {
 
 INSTANTIATE_TEST_SUITE_P(Nodes, Sizes, ::testing::Values(2U, 3U, 5U, 9U, 20U));
 
+TEST(EagerGossip, ALoneJoinOrLeaveDoesNotWaitForTheInterval) {
+    constexpr std::size_t n = 10;
+    ClusterSettings settings;
+    settings.eager.interval_min = milliseconds{30};
+    CoreWorld world(9, settings);
+    world.ticks = false;
+    world.exiting_tasks_min = world.exiting_tasks_max = milliseconds{1};
+    form(world, n);
+    const auto all_see_in_time = [&](MemberStatus status) {
+        const auto all_see = [&] {
+            for (std::size_t i = 0; i < n; ++i)
+                if (world.status_of(i, n) != status) return false;
+            return true;
+        };
+        return world.run_until(all_see, settings.eager.interval_min - milliseconds{1});
+    };
+
+    world.run_for(seconds{1});
+    world.start(n);
+    world.join(n, 0);
+    ASSERT_TRUE(all_see_in_time(MemberStatus::Up)) << world.describe();
+
+    world.run_for(seconds{1});
+    const Address address = world.node(n).address;
+    world.input(n, [&](ClusterCore& c, const Now& t, Effects& out) { c.leave(address, t, out); });
+    EXPECT_TRUE(all_see_in_time(MemberStatus::Removed)) << world.describe();
+}
+
 TEST(EagerGossip, AJoinStormIsUpAfterAFewVersions) {
     CoreWorld world(7, ClusterSettings{});
     world.ticks = false;
@@ -445,16 +473,20 @@ TEST(EagerRules, TheLeaderRelaysToAllWhoHaveNotSeenExceptWhomSomebodyCallsUnreac
 }
 
 TEST(EagerRules, WhatComesTooSoonIsSentTogetherALittleLater) {
-    ClusterCore core = core_in('a', cluster_of("abcd", "abcd"));
-    Effects out;
-    core.leave(host('d').address(), at({}), out);
-    EXPECT_EQ(told<GossipEnvelope>(out), "bcd");
-    const Hash128 relayed = core.state()->latest().version_id();
-    for (const char name : {'b', 'c'}) tell(core, SeenAck{host(name), host('a'), relayed});
-    out.clear();
-    core.leave(host('c').address(), at(milliseconds{1}), out);
-    EXPECT_EQ(told<GossipEnvelope>(out), "");
-    EXPECT_EQ(told<GossipEnvelope>(fire(core, {CoreTimer::EagerForward, 0}, milliseconds{5})), "bcd");
+    ClusterCore core = core_in('a', cluster_of("abcdefg", "abcdefg"));
+    const auto leave = [&](char name, milliseconds when) {
+        Effects out;
+        core.leave(host(name).address(), at(when), out);
+        return told<GossipEnvelope>(out);
+    };
+    for (const char leaver : {'d', 'e', 'f', 'g'}) {
+        EXPECT_EQ(leave(leaver, {}), "bcdefg");
+        // Enough acks to end the broadcast's flight, and too few for convergence.
+        const Hash128 relayed = core.state()->latest().version_id();
+        for (const char name : {'b', 'c', 'd', 'e'}) tell(core, SeenAck{host(name), host('a'), relayed});
+    }
+    for (const char leaver : {'b', 'c'}) EXPECT_EQ(leave(leaver, milliseconds{1}), "");
+    EXPECT_EQ(told<GossipEnvelope>(fire(core, {CoreTimer::EagerForward, 0}, milliseconds{5})), "bcdefg");
 }
 
 TEST(EagerRules, AnAckOfAVersionThatNeverCameIsAnsweredByAStatusAfterAWhile) {
