@@ -7,7 +7,7 @@ performance.md and the README, between <!-- bench: NAME --> and <!-- bench: end 
 
 A result replaces only that of its own benchmark. Results that no page shows are skipped. Nothing is written if one
 comes from a --quick run or a run with --baseline, or if one of its programs failed.
-The clusters may have marks in place of figures."""
+The benchmarks of clusters may have marks in place of figures."""
 
 import argparse
 import json
@@ -29,8 +29,9 @@ PERFORMANCE = "src/doc/performance.md"
 PUBLISHED = "bench/published"
 # The blocks of performance.md, which have the names of their benchmarks.
 BLOCKS: dict[str, Callable[[Result], str]] = {
-    clusters.NAME: report.details, removal.NAME: removal.details, messages.NAME: messages.details,
-    links.NAME: link_report.published, durable.NAME: durable.details, instructions.NAME: instructions.sums}
+    clusters.DETECTION: report.detection_details, clusters.NAME: report.details, removal.NAME: removal.details,
+    messages.NAME: messages.details, links.NAME: link_report.published, durable.NAME: durable.details,
+    instructions.NAME: instructions.sums}
 _UNMEASURED = "Not measured yet."
 
 

@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-/// One node of the benchmark `clusters`: an ordinary service, which takes muster-node's flags.
+/// One node of the benchmarks of clusters: an ordinary service, which takes muster-node's flags.
 /// It obeys commands on stdin and reports events on stdout. bench/suite/clusters/systems.py defines both.
 #include <charconv>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <cstdlib>
 #include <fmt/format.h>
 #include <iostream>
 #include <muster/config/service.hpp>
 #include <muster/net/runtime.hpp>
+#include <muster/sharding/shard_group.hpp>
+#include <optional>
 #include <sstream>
 #include <string>
 #include <thread>
@@ -108,6 +111,37 @@ private:
         node_.on_metadata([this](const muster::MetadataChanged& event) { on_metadata(event); });
 };
 
+/// Hosts shards without a state, and can send tells to all shards in turn.
+class Shards {
+public:
+    Shards(muster::Node& node, unsigned id, std::size_t count)
+        : node_(node), group_(start_group(node, id, count)) {}
+
+    void send_every_millisecond(unsigned tells) {
+        for (unsigned i = 0; i < tells; ++i) // one that finds no room is only less load
+            (void)group_.tell(sent_++ % group_.count(), "key", muster::text("load"));
+        timer_ = tells == 0 ? muster::Registration{}
+                            : node_.call_after(std::chrono::milliseconds{1},
+                                               [this, tells] { send_every_millisecond(tells); });
+    }
+
+private:
+    static muster::ShardGroup start_group(muster::Node& node, unsigned id, std::size_t count) {
+        muster::ShardHost host{
+            .begin = [id](const muster::ShardStart& start) { report(id, "began", start.shard); },
+            .end = [](std::size_t) { return std::string{}; },
+            .receive = [](std::size_t, std::string_view, const muster::Delivery&) {}};
+        muster::ShardGroupOptions options{
+            .name = "keys", .count = count, .placement = muster::ShardPlacement::Balanced};
+        return muster::ShardGroup::start(node, std::move(options), std::move(host)).value();
+    }
+
+    muster::Node& node_;
+    muster::ShardGroup group_;
+    std::size_t sent_ = 0;
+    muster::Registration timer_;
+};
+
 /// Runs on the Runtime's thread.
 class Application {
 public:
@@ -117,6 +151,8 @@ public:
         std::istringstream words{line};
         std::string command;
         std::string argument;
+        std::size_t count = 0;
+        unsigned tells = 0;
         words >> command;
         if (command == "updates") {
             const auto series = muster::bench::Series::read(words);
@@ -124,6 +160,9 @@ public:
             updates_.begin(*series);
         } else if (command == "tally") {
             updates_.report_tally();
+        } else if (command == "host" && words >> count >> tells) {
+            if (!shards_) shards_.emplace(node_, id_, count);
+            shards_->send_every_millisecond(tells);
         } else if (command == "leave") {
             node_.leave();
         } else if (command == "down" && words >> argument) {
@@ -145,15 +184,24 @@ private:
         if (const auto* removed = std::get_if<muster::MemberRemoved>(&event))
             report(id_, "removed", id_of(removed->member.address()));
         if (const auto* unreachable = std::get_if<muster::UnreachableMember>(&event))
-            report(id_, "suspected", id_of(unreachable->member.address()));
+            report(id_, "unreachable", id_of(unreachable->member.address()));
+    }
+
+    void on_suspicion(const muster::SuspicionEvent& event) const {
+        if (const auto* suspected = std::get_if<muster::MemberSuspected>(&event))
+            report(id_, "suspected", id_of(suspected->member.address()));
     }
 
     muster::Node& node_;
     unsigned id_;
     Updates updates_;
+    std::optional<Shards> shards_;
     muster::SubscriptionHandle events_ =
         node_.events().subscribe(muster::EventCategory::Member | muster::EventCategory::Reachability,
                                  [this](const muster::ClusterEvent& event) { on_event(event); });
+    muster::SubscriptionHandle suspicions_ =
+        node_.events().subscribe(muster::EventCategory::Suspicion,
+                                 [this](const muster::SuspicionEvent& event) { on_suspicion(event); });
 };
 
 } // namespace

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """The README's table: the main figures of several benchmarks, each beside its peer and without a range."""
 
+import functools
 import statistics
 from typing import Any, Iterator, Mapping, Sequence
 
 from . import clusters, durable, links, messages, series
-from .clusters import changes, freezes, report, updates
+from .clusters import changes, failovers, freezes, report, suspicions, updates
 from .clusters.systems import BROADCASTS, DEFAULTS, EQUAL_PACKETS, MEMBERLIST, MUSTER, Setup
 from .links import report as link_report
 from .links.situations import TIME
@@ -24,17 +25,30 @@ def _row(title: str, own: Sequence[float], peer_name: str, peer: Sequence[float]
     return [title, figure(statistics.median(own)) + unit, f"{peer_name}: {figure(statistics.median(peer))}{unit}"]
 
 
-def _of_clusters(result: Result) -> Iterator[Row]:
-    def row(title: str, measurement: str, key: str, tuning: str = EQUAL_PACKETS, peer_name: str = MEMBERLIST) -> Row:
-        own, peer = (report.outcome_of(result, setup, _NODES, measurement)
-                     for setup in (Setup(MUSTER, DEFAULTS), Setup(MEMBERLIST, tuning)))
-        if not own or not peer:
-            raise ValueError(f"the README needs clusters of {_NODES} nodes")
-        return [title, report.cell(own, key), f"{peer_name}: {report.cell(peer, key)}"]
+def _cluster_row(result: Result, title: str, measurement: str, key: str = "p50_ms", tuning: str = EQUAL_PACKETS,
+                 peer_name: str = MEMBERLIST) -> Row:
+    """Without a `peer_name`, memberlist has no such figure."""
+    own, peer = (report.outcome_of(result, setup, _NODES, measurement)
+                 for setup in (Setup(MUSTER, DEFAULTS), Setup(MEMBERLIST, tuning)))
+    if not own or (peer_name and not peer):
+        raise ValueError(f"the README needs clusters of {_NODES} nodes")
+    return [title, report.cell(own, key), f"{peer_name}: {report.cell(peer, key)}" if peer_name else ""]
 
-    yield row(f"A join reaches {_NODES} nodes", changes.JOINS, "p50_ms")
-    yield row("One of them freezes, and is suspected", freezes.SUSPICION, "p50_ms")
-    yield row("All have removed it", freezes.REMOVAL, "p50_ms")
+
+def _of_detection(result: Result) -> Iterator[Row]:
+    row = functools.partial(_cluster_row, result)
+    yield row(f"One of {_NODES} nodes freezes, and is suspected", suspicions.SUSPICION,
+              peer_name=f"a line in {MEMBERLIST}'s log")
+    yield row("It is unreachable", suspicions.UNREACHABLE, peer_name="")
+    yield row("False suspicions per node-hour", suspicions.SUSPICION, "false_per_node_hour")
+    yield row("All have removed a killed process", failovers.KILLED.removal)
+    yield row("Its keys are back", failovers.KILLED.keys, peer_name="")
+
+
+def _of_clusters(result: Result) -> Iterator[Row]:
+    row = functools.partial(_cluster_row, result)
+    yield row("All have removed a frozen node", freezes.REMOVAL)
+    yield row(f"A join reaches {_NODES} nodes", changes.JOINS)
     yield row("CPU time of an idle node", "idle", "cpu_ms_per_s")
     yield row("Packets of an idle node", "idle", "packets_per_s", DEFAULTS, f"{MEMBERLIST}'s defaults")
     yield row(f"Updates that reach {_NODES} nodes", updates.NAME, "per_s", BROADCASTS, f"{MEMBERLIST}'s broadcasts")
@@ -64,15 +78,16 @@ def _of_durable(result: Result) -> Iterator[Row]:
         yield _row(f"Durable turns, {title}", own, durable.PLAIN_SQL, plain, "/s")
 
 
-_ROWS = {clusters.NAME: _of_clusters, messages.NAME: _of_messages, links.NAME: _of_links, durable.NAME: _of_durable}
+_ROWS = {clusters.DETECTION: _of_detection, clusters.NAME: _of_clusters, messages.NAME: _of_messages,
+         links.NAME: _of_links, durable.NAME: _of_durable}
 
 
-def _trials(result: Result) -> int:
-    if result["question"] != clusters.NAME:
-        return int(result["method"]["rounds"])
-    return min((int(outcome["figures"]["samples"]) for run in result["runs"] if run["nodes"] == _NODES
-                for name, outcome in run["measurements"].items()
-                if name in (*freezes.NAMES, changes.JOINS) and "figures" in outcome), default=0)
+def _trials(result: Result) -> list[int]:
+    if result["question"] not in clusters.TITLES:
+        return [result["method"]["rounds"]]
+    return [outcome["figures"]["samples"] for run in result["runs"] if run["nodes"] == _NODES
+            for name, outcome in run["measurements"].items()
+            if name in (suspicions.SUSPICION, freezes.REMOVAL, changes.JOINS) and "figures" in outcome]
 
 
 def figures(results: Mapping[str, Result]) -> str:
@@ -81,7 +96,7 @@ def figures(results: Mapping[str, Result]) -> str:
     if not shown:
         return ""
     rows = [row for result in shown for row in _ROWS[result["question"]](result)]
-    least, most = (end(map(_trials, shown)) for end in (min, max))
+    least, most = (end((count for result in shown for count in _trials(result)), default=0) for end in (min, max))
     text = f"Medians of {least if least == most else f'{least} to {most}'} trials"
     if clusters.NAME in results:
         text += "; the updates are from one search. "

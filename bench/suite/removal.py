@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The benchmark `removal`: how soon a failed node is removed, against the pause that the same settings tolerate.
+"""The benchmark `removal`: how soon a frozen node is removed, against the pause that the same settings tolerate.
 
 Each setting of muster is paired with a memberlist that sends as many packets and tolerates about the same pause.
 bench/clusters.md has the method."""
@@ -23,42 +23,39 @@ Result = dict[str, Any]
 Point = dict[str, Any]  # of one system with one setting
 
 NAME = "removal"
-TITLE = "Removal of a failed node against the tolerated pause, at equal packets"
+TITLE = "Removal of a frozen node against the tolerated pause, at equal packets"
 TARGETS = (Muster.PROGRAM, Memberlist.PROGRAM)
 
 NODES = 10
-FAULTS = {FREEZE: "Frozen", "SIGKILL": "Killed"}
 _DEFAULT = "3s"
 _FAILOVER_AFTER = ("200ms", "1500ms", _DEFAULT)
 _QUICK_FAILOVER_AFTER = ("800ms",)
 _CLUSTERS_MAX = 4  # for one point; one that loses a healthy node is replaced
 
 
-def figures_of(trials: dict[str, list[Trial]]) -> dict[str, Any]:
-    return {"pause_ms": freezes.pause_ms(trials[FREEZE]),
-            "suspected": {fault: delays.summary([one.suspected for one in trials[fault]]) for fault in FAULTS},
-            "removed": {fault: delays.summary([one.all_removed for one in trials[fault]]) for fault in FAULTS}}
+def figures_of(trials: list[Trial]) -> dict[str, Any]:
+    return {"pause_ms": freezes.pause_ms(trials),
+            "removed": {FREEZE: delays.summary([one.all_removed for one in trials])}}
 
 
 def _measure_point(testbed: Testbed, build: Path, system: System, count: int) -> Point:
     """Raises Broken if too many clusters break."""
-    trials: dict[str, list[Trial]] = {fault: [] for fault in FAULTS}
+    trials: list[Trial] = []
     outcomes: dict[str, Outcome] = {}
     broken = falsely_suspected = 0
     began = time.monotonic()
-    while any(len(done) < count for done in trials.values()):
+    while len(trials) < count:
         cluster = Cluster(testbed, system, build, NODES, plans.QUICK, math.inf)
         try:
             start.measure(cluster, outcomes)
-            for fault, done in trials.items():
-                while len(done) < count:
-                    cluster.sleep(system.WARM_UP_SECONDS)
-                    victim, trial = freezes.fail_one(cluster, fault)
-                    cluster.replace([victim])
-                    done.append(trial)
+            while len(trials) < count:
+                cluster.sleep(system.WARM_UP_SECONDS)
+                victim, trial = freezes.fail_one(cluster, FREEZE)
+                cluster.replace([victim])
+                trials.append(trial)
         except Broken:
             broken += 1
-        falsely_suspected += len(cluster.seen.falsely_suspected(cluster.began, math.inf))
+        falsely_suspected += cluster.seen.false_alarms(system.ALARMS[-1], cluster.began, math.inf)
         testbed.call_all("reset")
         if broken == _CLUSTERS_MAX:
             raise Broken(f"{broken} clusters lost a healthy node or did not agree")
@@ -105,19 +102,16 @@ def details(result: Result) -> str:
     def row(library: str, point: Point) -> list[str]:
         return [library + (f" {report.SATURATION_SIGN}" if was_saturated(point) else ""),
                 f"`{' '.join(point['flags'])}`" if point["flags"] else "defaults", report.seconds(point, "pause_ms"),
-                *(report.median_and_range(point[reaction][fault])
-                  for fault in FAULTS for reaction in ("suspected", "removed")),
-                str(point["removed"][FREEZE]["samples"]), f"{figure(point['idle']['packets_per_s'])}/s",
-                f"{figure(point['idle']['cpu_ms_per_s'])} ms/s"]
+                report.median_and_range(point["removed"][FREEZE]), str(point["removed"][FREEZE]["samples"]),
+                f"{figure(point['idle']['packets_per_s'])}/s", f"{figure(point['idle']['cpu_ms_per_s'])} ms/s"]
 
     points = [one for pair in result["pairs"].values() for one in pair.items()]
-    figures = table(["System", "Settings", "Tolerated pause",
-                     *(f"{fault}: {reaction}" for fault in FAULTS.values() for reaction in ("suspected", "removed")),
-                     "Trials", "Idle packets", "Idle CPU"], (row(*one) for one in points))
-    troubles = [f"{library} `{' '.join(point['flags']) or 'defaults'}` suspected {point['falsely_suspected']} healthy "
-                f"nodes, and {point['broken']} of its clusters broke."
+    figures = table(["System", "Settings", "Tolerated pause", "Removed by all", "Trials", "Idle packets", "Idle CPU"],
+                    (row(*one) for one in points))
+    troubles = [f"{library} `{' '.join(point['flags']) or 'defaults'}` raised {point['falsely_suspected']} false "
+                f"alarms, and {point['broken']} of its clusters broke."
                 for library, point in points if point["falsely_suspected"] or point["broken"]]
     return "\n\n".join(filter(None, [
         figures, report.SATURATION_NOTE if report.SATURATION_SIGN in figures else "",
-        " ".join(troubles) or "No healthy node was suspected or lost.", report.remote_hosts(result),
+        " ".join(troubles) or "There was no false alarm, and no healthy node was lost.", report.remote_hosts(result),
         *(f"Failed: {line}" for line in result["failed"])]))

@@ -79,15 +79,23 @@ class Events(unittest.TestCase):
         self.seen.retire(8, 10)
         for time, observer in ((9, 1), (11, 8), (13, 1), (12, 2)):
             self.seen.add(time, observer, 'suspected', 9, 0)
-        self.assertEqual([self.seen.first_suspicion(subject, 10) for subject in (9, 7)], [12, NEVER])
+        self.assertEqual([self.seen.first_report('suspected', subject, 10) for subject in (9, 7)], [12, NEVER])
 
     def test_a_suspicion_is_false_only_between_healthy_members(self):
         self.seen.retire(8, 10)
         self.seen.retire(9, 10)
         for time, observer, subject in ((11, 1, 9), (11, 9, 2), (9, 1, 8), (12, 1, 3), (12, 2, 3), (21, 1, 4)):
             self.seen.add(time, observer, 'suspected', subject, 0)
-        self.seen.add(5, 1, 'removed', 5, 0)
-        self.assertEqual(self.seen.falsely_suspected(0, 20), {3, 8})
+        self.seen.add(5, 1, 'unreachable', 5, 0)
+        self.assertEqual(self.seen.false_alarms('suspected', 0, 20), 3)
+
+    def test_a_node_is_healthy_between_its_faults(self):
+        self.seen.retire(9, 10)
+        self.seen.recover(9, 12)
+        self.seen.retire(9, 14)
+        for time in (11, 13, 15):
+            self.seen.add(time, 1, 'suspected', 9, 0)
+        self.assertEqual([self.seen.false_alarms('suspected', time, time) for time in (11, 13, 15)], [0, 1, 0])
 
 
 def step(rate, share=1, busy=0.1, is_falling_behind=False):
@@ -280,7 +288,6 @@ class FrozenNodes(unittest.TestCase):
         def act(steps):
             for victim in (step.node for step in steps):
                 frozen.add(victim)
-                one.seen.add(11, 0, 'suspected', victim, 0)
                 for member in one.members:
                     one.seen.add(10 + removed_after, member, 'removed', victim, 0)
             counts.append(len(frozen))
@@ -288,16 +295,15 @@ class FrozenNodes(unittest.TestCase):
 
         with mock.patch.multiple(one, act=act, wait=lambda is_done, _: is_done(), dispose=frozen.difference_update), \
                 mock.patch.object(start, 'recovers'):
-            found = freezes.measure(one, None)
-        return [(found[name]['figures']['samples'], found[name]['figures']['p50_ms'])
-                for name in (freezes.SUSPICION, freezes.REMOVAL)], max(counts)
+            found = freezes.measure(one, None)[freezes.REMOVAL]['figures']
+        return found['samples'], found['p50_ms'], max(counts)
 
     def test_both_systems_have_as_many_trials_with_one_frozen_node(self):
         for system in systems.Muster(), systems.Memberlist():
-            self.assertEqual(self.measure(system), ([(3, 1000), (3, 5000)], 1))
+            self.assertEqual(self.measure(system), (3, 5000, 1))
 
     def test_no_further_node_is_frozen_after_a_missed_removal(self):
-        self.assertEqual(self.measure(systems.Memberlist(), NEVER), ([(1, 1000), (1, None)], 1))
+        self.assertEqual(self.measure(systems.Memberlist(), NEVER), (1, None, 1))
 
     def test_a_cluster_has_recovered_if_it_is_idle_has_cpu_time_and_agrees(self):
         def recovers(packets=10, has_spare_cpu=True, disagreeing=()):
@@ -413,7 +419,7 @@ class Hosts(unittest.TestCase):
 
 IDLE = outcomes.measured({'cpu_ms_per_s': 1, 'packets_per_s': 40, 'pause_ms': 2050}, 0)
 SMALL = dataclasses.replace(plans.PUBLISHED, counts=(10, 100, 300))
-FREEZES, CHANGES, UPDATES = (one.title for one in measurements.planned(systems.SETUPS[0]))
+FREEZES, CHANGES, UPDATES = (one.title for one in measurements.planned(SMALL, systems.SETUPS[0], 10))
 
 
 def start_well(_, found):
@@ -575,10 +581,10 @@ def host_of(name, round_trip_ms=0.25):
     return {'name': name, 'cores': 8, 'cpu': f'CPU {name}', 'kernel': '6.1', 'round_trip_ms': round_trip_ms}
 
 
-def run_of(setup, nodes, packets, suspected, rate):
-    times = delays.summary([suspected, 2 * suspected, 3 * suspected])
+def run_of(setup, nodes, packets, delay, rate):
+    times = delays.summary([delay, 2 * delay, 3 * delay])
     found = {name: outcomes.measured(times | ({'pause_ms': 3456} if name == freezes.REMOVAL else {}), 0)
-             for one in measurements.planned(setup) for name in one.names}
+             for one in measurements.planned(SMALL, setup, nodes) for name in one.names}
     if updates.NAME in found:
         found[updates.NAME] = rates.conclusion([step(rate, busy=1), step(2 * rate, 0.5)])
         found[updates.NAME]['figures']['seen_by_all'] = 2 * rate
@@ -603,7 +609,7 @@ class Tables(unittest.TestCase):
 
     def test_the_readme_has_memberlist_at_equal_packets_with_its_cpu_time_its_age_and_the_trials(self):
         text = headline.figures({'clusters': self.result})
-        for expected in ('suspected | 0.64 s | memberlist: 0.090 s |', '| 3.7 ms/s | memberlist: 3.6 ms/s |',
+        for expected in ('frozen node | 0.64 s | memberlist: 0.090 s |', '| 3.7 ms/s | memberlist: 3.6 ms/s |',
                          "| 37/s | memberlist's defaults: 2.0/s |", "| 7 900/s | memberlist's broadcasts: 2 300/s |",
                          'Medians of 3 trials', '0.2.2 of May 2020'):
             self.assertIn(expected, text)
@@ -614,7 +620,7 @@ class Tables(unittest.TestCase):
 
     def test_a_row_has_ranges_and_trials_and_flags_full_cores(self):
         text = report.details(self.result)
-        self.assertIn('| 10 | muster, defaults | 0.64 s (0.32 to 0.96) | 0.64 s (0.32 to 0.96) | 3.5 s | 3 |', text)
+        self.assertIn('| 10 | muster, defaults | 0.64 s (0.32 to 0.96) | 3.5 s | 3 |', text)
         self.assertIn('| 3 | 7 900/s † |', text)
         self.assertIn(report.SATURATION_NOTE, text)
 
@@ -679,17 +685,16 @@ class GoogleBenchmark(unittest.TestCase):
 
 class RemovalAgainstPause(unittest.TestCase):
     @staticmethod
-    def point(flag, suspected=0.08, removed=0.3):
-        frozen = [freezes.Trial(suspected + late, removed + late - 0.01, removed + late) for late in (-0.03, 0, 0.03)]
+    def point(flag):
+        frozen = [freezes.Trial(0, removed - 0.01, removed) for removed in (0.27, 0.3, 0.33)]
         return {'flags': [flag], 'idle': {'packets_per_s': 40, 'cpu_ms_per_s': 1}, 'broken': 0, 'falsely_suspected': 0,
-                **removal.figures_of({'SIGSTOP': frozen, 'SIGKILL': [freezes.Trial(0.03, 0.1, removed - 0.1)]})}
+                **removal.figures_of(frozen)}
 
-    def test_the_table_has_both_faults_and_names_a_false_suspicion(self):
+    def test_the_table_has_the_pause_and_the_removal_and_names_a_false_alarm(self):
         pair = {'muster': self.point('-a') | {'falsely_suspected': 2}, 'memberlist': self.point('-b')}
         text = removal.details({'pairs': {'': pair}, 'hosts': [], 'failed': []})
-        self.assertIn('| muster | `-a` | 0.26 s | 0.080 s (0.050 to 0.11) | 0.30 s (0.27 to 0.33) | 0.030 s | 0.20 s |',
-                      text)
-        self.assertIn('muster `-a` suspected 2 healthy nodes', text)
+        self.assertIn('| muster | `-a` | 0.26 s | 0.30 s (0.27 to 0.33) | 3 |', text)
+        self.assertIn('muster `-a` raised 2 false alarms', text)
 
     def test_the_pause_is_the_first_removal_of_a_frozen_node_and_memberlist_is_matched_to_it(self):
         self.assertAlmostEqual(self.point('')['pause_ms'], 260)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the benchmark `clusters` over two hosts, which are network namespaces. One host's clock is a day ahead.
+"""Runs the benchmarks of clusters over two hosts, which are network namespaces. One host's clock is a day ahead.
 
     bench_hosts_test.py BUILD
 
@@ -41,12 +41,14 @@ class TwoHosts(unittest.TestCase):
         cls.ahead = AHEAD_SECONDS if succeeds('unshare', '--time', '--fork', 'true') else 0
         shifted = f'[ $0 = near ] || set -- unshare --time --fork --monotonic {cls.ahead} "$@"; ' if cls.ahead else ''
         with tempfile.TemporaryDirectory() as out:
-            bench = [sys.executable, ROOT / 'bench/run', '--quick', '--only=clusters', '--build', BUILD, '--out', out,
-                     '--hosts', 'near=192.0.2.1', 'far=192.0.2.2',
+            bench = [sys.executable, ROOT / 'bench/run', '--quick', '--only=clusters', '--only=detection',
+                     '--build', BUILD, '--out', out, '--hosts', 'near=192.0.2.1', 'far=192.0.2.2',
                      '--launch', f"ip netns exec {{host}} sh -c '{shifted}exec \"$@\"' {{host}}"]
             subprocess.run([*ISOLATED, 'sh', '-ec', f'{NETWORK}"$@" >&2', 'sh', *bench], check=True)
-            cls.result = json.loads(pathlib.Path(out, 'clusters.json').read_text())
+            cls.result, detection = (json.loads(pathlib.Path(out, f'{name}.json').read_text())
+                                     for name in ('clusters', 'detection'))
         cls.own, = (run for run in cls.result['runs'] if run['library'] == 'muster')
+        cls.detected, = (run['measurements'] for run in detection['runs'] if run['library'] == 'muster')
         cls.measured = cls.own['measurements']
 
     def test_the_offset_of_each_clock_is_found_within_its_error_bound(self):
@@ -66,9 +68,15 @@ class TwoHosts(unittest.TestCase):
         self.assertTrue(all(idle[key] > 0 for key in ('cpu_ms_per_s', 'packets_per_s')), idle)
 
     def test_a_frozen_node_is_suspected_and_then_removed_by_every_member(self):
-        suspicion, removal = (self.measured[name]['figures'] for name in ('suspicion', 'removal'))
+        removal = self.measured['removal']['figures']
         self.assertEqual((removal['samples'], removal['missed']), (1, 0))
-        self.assertTrue(0 < suspicion['p50_ms'] < removal['pause_ms'] <= removal['p50_ms'] < DELAY_MS_MAX)
+        self.assertTrue(0 < self.detected['unreachable']['figures']['p50_ms'] < DELAY_MS_MAX)
+        self.assertTrue(0 < removal['pause_ms'] <= removal['p50_ms'] < DELAY_MS_MAX)
+        self.assertTrue(0 <= self.detected['suspicion']['figures']['p50_ms'] < DELAY_MS_MAX)
+
+    def test_a_failed_node_is_removed_and_its_keys_return(self):
+        for name in (f'{case}{what}' for case in ('', 'killed_', 'loaded_') for what in ('removal', 'keys')):
+            self.assertTrue(0 < self.detected[name]['figures']['p50_ms'] < DELAY_MS_MAX, name)
 
     def test_every_change_reaches_every_member(self):
         for name in ('joins', 'leaves', 'updates'):

@@ -33,6 +33,7 @@ stage_checks() {
     counted_beside build-jobs "$checks/build_jobs_test.py"
     counted_beside bench-suite-self-test "$checks/bench_suite_test.py"
     counted_beside bench-clusters-self-test "$checks/bench_clusters_test.py"
+    counted_beside bench-detection-self-test "$checks/bench_detection_test.py"
     counted_beside deployment "$checks/deployment_test.py"
     counted_beside setup-script "$checks/setup_test.sh"
     counted_beside liburing-wrap "$checks/liburing_wrap_test.sh"

@@ -62,6 +62,11 @@ class Cluster:
         return self.plan.patience * (3 + self.size / 50)
 
     @property
+    def reaction_seconds_max(self) -> float:
+        """To a failure."""
+        return self.plan.patience * self.time_factor * 45
+
+    @property
     def time_factor(self) -> float:
         """Lengthens the waits for gossip in a large cluster."""
         return max(1, self.size / 500)
@@ -103,6 +108,15 @@ class Cluster:
         for step, began in zip(steps, times):
             self.seen.retire(step.node, began - 2 * self.clock_error)
         return times
+
+    def thaw(self, node: int, recovery_seconds: float) -> None:
+        """Continues a frozen node, which is a healthy member again after this time."""
+        self._expected_to_run.add(node)
+        self.command([node], "SIGCONT")
+        self.sleep(recovery_seconds)
+        self.members.append(node)
+        self.await_agreement()
+        self.seen.recover(node, time.monotonic())
 
     def dispose(self, nodes: list[int]) -> None:
         """Ends nodes that are no healthy members, and waits until the cluster has removed them."""
@@ -162,6 +176,11 @@ class Cluster:
 
     def all_reported(self, kind: str, subjects: Iterable[int], observers: list[int]) -> bool:
         return all(max(self.seen.times(kind, subject, observers)) < NEVER for subject in subjects)
+
+    def delay_of(self, kind: str, subject: int, began: float) -> float:
+        """The seconds from a fault until the first healthy member reported this event, or NEVER."""
+        error = 2 * self.clock_error  # by which an event may seem to precede its cause
+        return max(0.0, self.seen.first_report(kind, subject, began - error) - began)
 
     def disagreeing(self) -> list[int]:
         members = set(self.members)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Frozen nodes: the time until the first member suspects one, and until the last has removed it.
+"""Frozen nodes: the time until the last member has removed one.
 
 Both systems lose one node at a time. Each new suspicion would restart the wait of muster's resolver."""
 
@@ -13,30 +13,32 @@ from .delays import NEVER
 from .outcomes import Outcome, measured
 from .testbed import Usage
 
-SUSPICION, REMOVAL = NAMES = ("suspicion", "removal")
+REMOVAL = "removal"
 FREEZE = "SIGSTOP"
-_REMOVAL_SECONDS_MAX = 45
 _MISSING_SHARE_MAX = 0.02
-_PHASE_SECONDS = 0.2  # a fault begins at a random time within this, to meet every phase of the heartbeats
+# A fault begins at a random time within this or a probe interval, to meet every phase of the failure detector.
+_PHASE_SECONDS = 0.2
 
 
 class Trial(NamedTuple):
-    """Seconds from the fault."""
-    suspected: float
-    first_removed: float
+    began: float
+    first_removed: float  # seconds from then
     all_removed: float
 
 
-def fail_one(cluster: Cluster, fault: str) -> tuple[int, Trial]:
-    """Sends a random member this signal, and waits for its removal. No operator helps. Also returns the victim."""
+def strike(cluster: Cluster, fault: str) -> tuple[int, float]:
+    """Sends a random member this signal. Returns the victim and the time."""
     victim = random.choice(cluster.members[SEEDS:])
-    began, = cluster.retire([Step(random.uniform(0, _PHASE_SECONDS), victim, fault)])
-    cluster.wait(lambda: cluster.all_reported("removed", [victim], cluster.members),
-                 cluster.plan.patience * cluster.time_factor * _REMOVAL_SECONDS_MAX)
-    error = 2 * cluster.clock_error  # by which a suspicion may seem to precede its fault
-    suspected = max(began, cluster.seen.first_suspicion(victim, began - error))
+    delay = random.uniform(0, max(_PHASE_SECONDS, cluster.system.probe_seconds()))
+    return victim, cluster.retire([Step(delay, victim, fault)])[0]
+
+
+def fail_one(cluster: Cluster, fault: str) -> tuple[int, Trial]:
+    """Strikes a member, and waits for its removal. No operator helps. Also returns the victim."""
+    victim, began = strike(cluster, fault)
+    cluster.wait(lambda: cluster.all_reported("removed", [victim], cluster.members), cluster.reaction_seconds_max)
     removals = cluster.seen.times("removed", victim, cluster.members)
-    return victim, Trial(suspected - began, min(removals) - began, max(removals) - began)
+    return victim, Trial(began, min(removals) - began, max(removals) - began)
 
 
 def pause_ms(frozen: list[Trial]) -> Optional[float]:
@@ -66,5 +68,4 @@ def measure(cluster: Cluster, idle: Usage) -> dict[str, Outcome]:
         else:
             cluster.dispose([victim])
     removals = delays.summary([trial.all_removed for trial in trials])
-    return {SUSPICION: measured(delays.summary([trial.suspected for trial in trials]), busy),
-            REMOVAL: measured({**removals, "pause_ms": pause_ms(trials)}, busy)}
+    return {REMOVAL: measured({**removals, "pause_ms": pause_ms(trials)}, busy)}

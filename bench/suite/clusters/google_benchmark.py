@@ -14,7 +14,7 @@ import re
 from pathlib import Path
 from typing import Any, Iterator
 
-from . import changes, freezes, updates
+from . import changes, failovers, freezes, suspicions, updates
 from .outcomes import Outcome, was_saturated
 
 SUFFIX = ".benchmark.json"
@@ -27,8 +27,10 @@ _PENALTY = {"ms": 3_600_000, "us": 3_600_000_000}
 Result = dict[str, Any]
 Entry = dict[str, Any]
 
-_FAMILIES = {updates.NAME: "gossip_update", freezes.SUSPICION: "first_suspicion", freezes.REMOVAL: "removal",
-             "idle": "idle_cpu_per_second", changes.JOINS: "join", changes.LEAVES: "leave"}
+_FAMILIES = {updates.NAME: "gossip_update", suspicions.SUSPICION: "first_suspicion", freezes.REMOVAL: "removal",
+             "idle": "idle_cpu_per_second", changes.JOINS: "join", changes.LEAVES: "leave",
+             suspicions.UNREACHABLE: "unreachable",
+             **{name: name for case in failovers.CASES for name in (case.removal, case.keys)}}
 _COUNTERS = {updates.NAME: ("items_per_second",), freezes.REMOVAL: ("tolerated_pause_ms",),
              "idle": ("packets_per_second",)}
 

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The tables of the benchmark, from its JSON. A marked measurement shows its mark in place of its figures."""
+"""The tables of the benchmarks, from their JSON. A marked measurement shows its mark in place of its figures."""
 
 import re
 from typing import Any, Iterable, Optional
 
 from ..markdown import figure, table
-from . import changes, freezes, rates, updates
+from . import changes, failovers, freezes, rates, suspicions, updates
 from .outcomes import Figures, Outcome, was_saturated
 from .systems import DEFAULTS, MEMBERLIST, MUSTER, Setup
 
@@ -14,6 +14,8 @@ Run = dict[str, Any]
 
 SATURATION_SIGN = "†"
 SATURATION_NOTE = f"{SATURATION_SIGN} The cores were full, so the figure is only what this host allowed."
+_SUSPICION_NOTE = (f"{MUSTER}'s suspicion is an event. {MEMBERLIST}'s is only a line in its log, and the first event "
+                   "that its program gets is the removal.")
 _MEMBERLIST_DATES = {"0.2.2": "May 2020"}  # of the upstream tags
 
 
@@ -58,6 +60,10 @@ def cell(outcome: Optional[Outcome], key: str) -> str:
         return median_and_range(figures)
     if key == "per_s":
         return sustained_rate(figures)
+    if key == "false_per_node_hour":
+        return figure(3600 * figures["false"] / figures["node_seconds"])
+    if key == "node_minutes":
+        return figure(figures["node_seconds"] / 60)
     if key.endswith("_ms"):
         return seconds(figures, key)
     return figure(figures[key]) + {"packets_per_s": "/s", "cpu_ms_per_s": " ms/s", "cpu_us": " µs"}[key]
@@ -75,14 +81,39 @@ def _name(run: Run) -> list[str]:
     return [count(run["nodes"]), run["system"] if run["tuning"] != DEFAULTS else f"{run['library']}, {DEFAULTS}"]
 
 
-def detection(result: Result) -> str:
-    def row(run: Run) -> list[str]:
-        idle, suspicion, removal = (run["measurements"][name] for name in ("idle", *freezes.NAMES))
-        return [*_name(run), _signed_cell(suspicion, "trials"), _signed_cell(removal, "trials"),
-                cell(removal, "pause_ms"), _trials(removal), cell(idle, "packets_per_s"), cell(idle, "cpu_ms_per_s")]
+def _idle(run: Run) -> list[str]:
+    return [cell(run["measurements"]["idle"], key) for key in ("packets_per_s", "cpu_ms_per_s")]
 
-    return table(["Nodes", "System", "First suspicion", "Removed by all", "Tolerated pause", "Trials", "Idle packets",
-                  "Idle CPU"], (row(run) for run in result["runs"] if freezes.REMOVAL in run["measurements"]))
+
+def _suspicions(result: Result) -> str:
+    def row(run: Run) -> list[str]:
+        suspicion, unreachable = map(run["measurements"].get, suspicions.NAMES)
+        return [*_name(run), _signed_cell(suspicion, "trials"), cell(suspicion, "false_per_node_hour"),
+                _signed_cell(unreachable, "trials") or "no such state", _trials(suspicion),
+                cell(suspicion, "node_minutes"), *_idle(run)]
+
+    return table(["Nodes", "System", "Suspected", "False suspicions per node-hour", "Unreachable", "Trials",
+                  "Node-minutes", "Idle packets", "Idle CPU"], map(row, result["runs"]))
+
+
+def _failovers(result: Result) -> str:
+    def row(case: failovers.Case, run: Run) -> list[str]:
+        removal, keys = map(run["measurements"].get, (case.removal, case.keys))
+        return [*_name(run), case.title, _signed_cell(removal, "trials"), _signed_cell(keys, "trials"),
+                _trials(removal)]
+
+    return table(["Nodes", "System", "The node is", "Removed by all", "Its keys are back", "Trials"],
+                 (row(case, run) for case in failovers.CASES for run in result["runs"]
+                  if case.removal in run["measurements"]))
+
+
+def _removals(result: Result) -> str:
+    def row(run: Run) -> list[str]:
+        removal = run["measurements"][freezes.REMOVAL]
+        return [*_name(run), _signed_cell(removal, "trials"), cell(removal, "pause_ms"), _trials(removal), *_idle(run)]
+
+    return table(["Nodes", "System", "Removed by all", "Tolerated pause", "Trials", "Idle packets", "Idle CPU"],
+                 (row(run) for run in result["runs"] if freezes.REMOVAL in run["measurements"]))
 
 
 def gossip(result: Result) -> str:
@@ -143,12 +174,19 @@ def remote_hosts(result: Result) -> str:
     return table(["Host", "Cores", "CPU", "Linux", "Round trip to the next host"], rows) if rows else ""
 
 
-def details(result: Result) -> str:
-    tables = [detection(result), gossip(result)]
+def _with_notes(result: Result, tables: list[str], note: str) -> str:
     error = max((run.get("clock_error_ms", 0) for run in result["runs"]), default=0)
     notes = [f"{MUSTER} ran beside {memberlist_release(result)}." if result["memberlist_version"] else "",
-             "Each rate of updates is from one search.", losses(result), mixed_back_ends(result),
+             note, losses(result), mixed_back_ends(result),
              f"The hosts' clocks add at most {figure(error)} ms of error to a delay." if error else ""]
     return "\n\n".join(filter(None, [
         *tables, SATURATION_NOTE if SATURATION_SIGN in "".join(tables) else "", " ".join(filter(None, notes)),
         "\n".join(reasons(result)), _settings(result), remote_hosts(result)]))
+
+
+def details(result: Result) -> str:
+    return _with_notes(result, [_removals(result), gossip(result)], "Each rate of updates is from one search.")
+
+
+def detection_details(result: Result) -> str:
+    return _with_notes(result, [_suspicions(result), _failovers(result)], _SUSPICION_NOTE)

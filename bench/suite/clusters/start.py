@@ -21,6 +21,7 @@ _CALM_SECONDS = 2.0  # no idle traffic that matters has a longer period
 _SAMPLES_PER_WINDOW = 8
 _EXCHANGES_AT_ONCE = 25
 _STARTS_PER_GROUP = 100
+_SPREAD_SECONDS_MAX = 1
 _FURTHER_WINDOWS_MAX = 5
 
 
@@ -68,9 +69,11 @@ def _start_in_groups(cluster: Cluster, nodes: list[int]) -> None:
 def _start_quietly(cluster: Cluster, nodes: list[int]) -> None:
     """The nodes do not gossip their joins, so each then fetches the later members from the seed."""
     end = time.monotonic() + cluster.agreement_seconds_max
+    # Nodes that start together would always probe together, and so notice a failure later.
+    gap_seconds = min(cluster.system.probe_seconds(), _SPREAD_SECONDS_MAX) / len(nodes)
     groups = [nodes[i:i + _EXCHANGES_AT_ONCE] for i in range(0, len(nodes), _EXCHANGES_AT_ONCE)]
     for group in groups:
-        cluster.join(group)
+        cluster.join(group, gap_seconds)
         if not cluster.wait(lambda: cluster.all_reported("up", group, nodes[:1]), end - time.monotonic()):
             raise Broken("the nodes did not join in time")
     for group in groups:

@@ -73,9 +73,9 @@ class _Steps:
                             cluster.agreement_seconds_max):
             raise Broken("a node did not report its updates")
         figures = figures_of(series, cluster.seen)
+        false_alarms = cluster.seen.false_alarms(cluster.system.ALARMS[-1], series.begin, time.monotonic())
         return measured({**figures, **cost.figures(figures["seen_by_all"], len(members)),
-                         "falsely_suspected": len(cluster.seen.falsely_suspected(series.begin, time.monotonic()))},
-                        cost.busy)
+                         "falsely_suspected": false_alarms}, cost.busy)
 
     def search(self) -> Outcome:
         cluster = self._cluster

@@ -15,7 +15,7 @@ from typing import Any, Optional
 from . import counters
 from .processes import Processes
 
-_SIGNALS = {"SIGKILL": signal.SIGKILL, "SIGSTOP": signal.SIGSTOP}
+_SIGNALS = {"SIGKILL": signal.SIGKILL, "SIGSTOP": signal.SIGSTOP, "SIGCONT": signal.SIGCONT}
 _SAMPLE_SECONDS = 0.1
 _ROUND_TRIPS = 9
 
