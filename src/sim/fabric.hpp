@@ -24,6 +24,7 @@ struct Machine {
     bool up = true;
     bool drops_connects = false;
     bool lacks_descriptors = false;
+    bool has_proxy = false;
     Proxy proxy = Proxy::Transparent;
     std::map<net::Endpoint, ListenSocket*> listeners;
     std::map<std::uint16_t, std::uint32_t> ports; ///< local ports of open connections, with their number

@@ -9,4 +9,8 @@ namespace muster::sim {
 /// refer to a loop may still be destroyed. Destroy `process` before the Network runs again.
 void halt(Runtime& process) noexcept;
 
+/// Closes its connections as the kernel does at SIGKILL, whatever its destructors do afterwards. Call it
+/// before halt().
+void kill_connections(Runtime& process);
+
 } // namespace muster::sim

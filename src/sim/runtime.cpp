@@ -273,6 +273,10 @@ public:
         for_each_owned([](SimRuntime& loop) { loop.process_.halt(); });
         destroy_late_posts();
     }
+    void kill_connections() {
+        for (const auto& socket : fabric_.all_sockets())
+            if (socket->process() != nullptr && socket->process()->runtime() == this) socket->kill();
+    }
     Machine& machine() { return process_.fabric().machine(host()); }
     bool can_resolve(const std::string& host) const {
         return net::Endpoint::parse(host, 0) || fabric_.find_name(host) != nullptr;
@@ -471,6 +475,8 @@ void run_on(SharedCpu& cpu, Runtime& process) { dynamic_cast<SimRuntime&>(proces
 
 void halt(Runtime& process) noexcept { static_cast<SimRuntime&>(process).halt(); }
 
+void kill_connections(Runtime& process) { dynamic_cast<SimRuntime&>(process).kill_connections(); }
+
 void charge_cpu(Runtime& process, Duration work) { dynamic_cast<SimRuntime&>(process).owe(work); }
 
 /// A process on the machine sets the rule, and ends.
@@ -569,11 +575,12 @@ void Network::reset_connections(HostId a, HostId b) {
 }
 
 void Network::set_proxy(HostId host, Proxy proxy) {
+    fabric_->machine(host).has_proxy = true;
     fabric_->machine(host).proxy = proxy;
     for (const auto& socket : fabric_->all_sockets()) {
         const auto& names = socket->names();
         const bool is_through = (names.local_host == host) != (names.remote_host == host);
-        if (is_through) socket->break_connection();
+        if (is_through) socket->lose_proxy();
     }
 }
 

@@ -241,12 +241,16 @@ void Socket::knocked() {
     if (on_the_way == Proxy::Swallows) return swallow();
     ListenSocket* listener = fabric_.find_listener(names_.remote_host, names_.remote);
     if (!listener || on_the_way == Proxy::Refuses) return answer_reset();
-    const Names mirrored{.local_host = names_.remote_host,
-                         .remote_host = names_.local_host,
-                         .local = names_.remote,
-                         .remote = names_.local};
+    Names mirrored{.local_host = names_.remote_host,
+                   .remote_host = names_.local_host,
+                   .local = names_.remote,
+                   .remote = names_.local};
+    is_proxied_ = names_.local_host != names_.remote_host && (fabric_.machine(names_.local_host).has_proxy ||
+                                                              fabric_.machine(names_.remote_host).has_proxy);
+    if (is_proxied_) mirrored.remote.port = fabric_.ephemeral_port(names_.local_host);
     const auto other = listener->offer(mirrored, connection_);
     if (!other) return knock_later();
+    other->is_proxied_ = is_proxied_;
     answered_ = true;
     peer_ = other;
     other->peer_ = weak_from_this();
@@ -340,6 +344,11 @@ void Socket::fail(Error why) {
 
 void Socket::break_connection() { fail(error(Errc::reset)); }
 
+void Socket::lose_proxy() {
+    peer_finished_ = peer_finished_ || (is_proxied_ && !error_);
+    break_connection();
+}
+
 void Socket::vanish() {
     fail(error(Errc::closed));
     shut_ = true;
@@ -350,6 +359,7 @@ void Socket::vanish() {
 // -------------------------------------------------------------------------------------------------
 
 void Socket::close(net::Close how) {
+    if (orphaned_) return;
     if (how == net::Close::Abort) return abort();
     if (std::exchange(send_closed_, true)) return;
     finish_sending();
@@ -374,7 +384,18 @@ void Socket::abort() {
     writable_.complete(error(Errc::closed));
 }
 
+/// Segments that wait to be repeated are lost with the process.
+void Socket::kill() {
+    if (orphaned_) return;
+    if (shut_ || error_ || connecting_ || !received_.empty() || !stalled_.empty()) return abort();
+    orphaned_ = send_closed_ = true;
+    readable_.complete(error(Errc::closed));
+    writable_.complete(error(Errc::closed));
+    if (!std::exchange(finished_, true)) transmit({.kind = Segment::Kind::Finish, .payload = {}, .bytes = 0});
+}
+
 void Socket::abandon() {
+    if (orphaned_) return;
     if (!send_closed_ || sending_) return abort();
     // Sent bytes still arrive: segments in flight, and those that wait to be repeated, share this socket.
     orphaned_ = true;

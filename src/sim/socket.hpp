@@ -39,12 +39,17 @@ public:
     void abandon();
     /// The process is gone: closes the connection as its kernel would.
     void orphan() noexcept;
+    /// The process is killed. Its kernel sends FIN, or a reset if bytes are unread.
+    void kill();
     /// From now on `loop`, another loop of its process, uses it.
     void move_to(Process& loop) noexcept { process_ = &loop; }
     bool has_operation() const noexcept { return sending_ || readable_.waiting(); }
 
     /// Both ends read reset, whatever the network would do.
     void break_connection();
+    /// A proxy of one of the two machines restarts. This end reads FIN if the connection passes a proxy, and
+    /// otherwise reset.
+    void lose_proxy();
     /// The machine lost its power.
     void vanish();
     /// Retries lost segments at once.
@@ -121,6 +126,7 @@ private:
     bool connecting_ = false;
     bool answered_ = false;  ///< a listener has taken the connection
     bool swallowed_ = false; ///< a proxy has, and forwards nothing
+    bool is_proxied_ = false;
     unsigned knocks_ = 0;
 
     std::optional<Error> error_; ///< broken: after what was received, this

@@ -59,7 +59,7 @@ TEST(World, TheDisagreementNamesTheNodeAndTheReason) {
     EXPECT_EQ(world.disagreement(), "node 0: sees 2 members, but 1 nodes are running");
 }
 
-TEST(World, ACrashIsKnownAtOnceByItsResetConnections) {
+TEST(World, ACrashIsKnownAtOnceByItsClosedConnections) {
     World world({.seed = 2, .nodes = 4});
     world.start_all();
     ASSERT_TRUE(world.run_until_agreed(30s));

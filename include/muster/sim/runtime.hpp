@@ -62,7 +62,7 @@ struct TraceEvent {
 
 /// A host proxy or sidecar through which all connections of a machine go, in both directions.
 enum class Proxy : std::uint8_t {
-    Transparent, ///< as if there were none
+    Transparent, ///< it forwards everything, or there is none
     Swallows,    ///< the proxy accepts new connections itself and never forwards what is sent over them
     Refuses,     ///< new connections are refused
 };
@@ -176,8 +176,9 @@ public:
     bool up(HostId host) const;
     /// Breaks every connection between two machines; both sides read reset.
     void reset_connections(HostId a, HostId b);
-    /// A proxy that (re)starts: connections of this machine with others break as by reset_connections(), new
-    /// ones meet its new behaviour.
+    /// A proxy that (re)starts: connections of this machine with others break, and new ones meet its new
+    /// behaviour. From the first call on the machine has a proxy. An acceptor then sees another port than
+    /// the dialler's, and the next call ends such a connection by FIN. Earlier ones are reset.
     void set_proxy(HostId host, Proxy proxy);
     Proxy proxy(HostId host) const;
     /// Retries lost segments at once, as a real TCP does some time after a partition heals.

@@ -141,7 +141,7 @@ public:
     /// A new process at the machine's address; crashes the one that runs there.
     Node& start(std::size_t node);
     void start_all();
-    /// SIGKILL: the kernel resets its connections.
+    /// SIGKILL: the kernel closes its connections, and resets those with unread bytes.
     void crash(std::size_t node);
     /// Power loss: no peer is told. start() powers up again.
     void power_off(std::size_t node);

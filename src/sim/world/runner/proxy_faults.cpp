@@ -17,6 +17,14 @@ constexpr Duration refused_for = 1s;
 
 } // namespace
 
+ProxyFaults::ProxyFaults(World& world, const Scenario& scenario, const Supervisor& supervisor)
+    : world_(world), s_(scenario), supervisor_(supervisor) {
+    for (const Fault& fault : s_.faults)
+        for (const std::size_t node : fault.nodes)
+            if (fault.kind == Kind::ProxyRestart && node < world_.size())
+                world_.network().set_proxy(world_.host(node), Proxy::Transparent);
+}
+
 void ProxyFaults::meet(const Fault& m) {
     const Duration since_disturbed = world_.now() - std::exchange(disturbed_at_, world_.now());
     ++begun_;

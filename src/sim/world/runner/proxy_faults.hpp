@@ -7,8 +7,8 @@ namespace muster::sim {
 
 class ProxyFaults {
 public:
-    ProxyFaults(World& world, const Scenario& scenario, const Supervisor& supervisor)
-        : world_(world), s_(scenario), supervisor_(supervisor) {}
+    /// Each machine whose proxy will restart has that proxy from the beginning.
+    ProxyFaults(World& world, const Scenario& scenario, const Supervisor& supervisor);
 
     /// Takes every fault that begins, because any other one excuses the blame.
     void meet(const Fault& m);
