@@ -90,7 +90,7 @@ TEST(Daemon, ALeaveBesideACrashWaitsForTheResolverAndLosesNobody) {
         World world;
         world.start_all(4);
         ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
-        world[3].kill();
+        world[3].kill_behind_proxy();
         world.network.run_for(1s);
         world[leaver].daemon().shutdown();
         EXPECT_TRUE(world.run_until([&] { return world[leaver].stopped.has_value(); })) << leaver;
@@ -111,7 +111,7 @@ TEST(Daemon, MeasuresHowLongItTookUntilAllHadSeenAChange) {
     const std::uint64_t changes = took.count();
     EXPECT_GT(changes, 0U);
     EXPECT_LT(took.max(), 1'000'000U);
-    world[3].kill(); // nothing converges until it is removed
+    world[3].kill_behind_proxy(); // nothing converges until it is removed
     const Instant killed = world[0].runtime->monotonic_now();
     ASSERT_TRUE(world.run_until([&] { return world.agree({&world[0], &world[1], &world[2]}); }));
     EXPECT_GT(took.count(), changes);

@@ -486,7 +486,7 @@ TEST_F(RemovalMargin, IsTheConfiguredOneIfThereIsOne) {
 TEST_F(RemovalMargin, GrowsByTheTimeThatAnEarlyVerdictHasSaved) {
     start(3, [](DaemonConfig&) {});
     const auto gone = world[2].unique_address();
-    world[2].kill();
+    world[2].kill_behind_proxy();
     EXPECT_EQ(margin_of(gone), 20s + (20s - 3s));
 }
 

@@ -39,6 +39,11 @@ void SimNode::kill() {
     destroy();
 }
 
+void SimNode::kill_behind_proxy() {
+    world_.network().set_proxy(host, sim::Proxy::Transparent);
+    kill();
+}
+
 void SimNode::destroy_adapter() {
     report_end(sim::End::Crashed);
     // The node may still publish states, and the checks of membership would read its adapter.

@@ -48,6 +48,8 @@ public:
     }
     /// Ends the process at once. Its machine and address stay.
     void kill();
+    /// The same, but the others see no exit, so it stays a member until failover-after.
+    void kill_behind_proxy();
     /// Destroys the adapter, and lets the Runtime run on. The checker then judges only limits and leaks.
     void destroy_adapter();
     /// Destroys the Runtime, and keeps the adapter.

@@ -254,6 +254,8 @@ def with_expect_all_a_cluster_forms_and_returns_once_every_listed_node_runs(c):
     assert bootstraps(c, addresses) == 1
 
     for address in addresses[:2]:
+        c.nodes[address].signal(signal.SIGSTOP)  # or the second could help to remove the first
+    for address in addresses[:2]:
         c.nodes[address].signal(signal.SIGKILL)
         c.nodes[address].close()
     c.await_downing(addresses[2])

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Shards between healthy nodes stay available, whatever a third node or a hot key does.
+#include "../support/behind_proxy.hpp"
 #include "tally_cluster.hpp"
 
 namespace muster::test {
@@ -26,7 +27,8 @@ protected:
         orphans = shards_on(GetParam().victim);
     }
     void kill() {
-        GetParam().is_silent ? world->power_off(GetParam().victim) : world->crash(GetParam().victim);
+        GetParam().is_silent ? world->power_off(GetParam().victim)
+                             : crash_behind_proxy(*world, GetParam().victim);
     }
     void wait_until_accused() {
         ASSERT_TRUE(world->run_until(
@@ -62,7 +64,7 @@ TEST_P(BesideADeadMember, ALeaversStatesAreSafeWhenItIsKilledBeforeItsGoodbye) {
     wait_until_accused();
     leave(leaver);
     world->run_for(2s);
-    world->crash(leaver);
+    crash_behind_proxy(*world, leaver);
     world->run_for(12s);
     world->pause(2, 2s); // it restarts stable-after
     expect_served(client, 1s, orphans);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// A host that keeps crashing keeps no shard away.
+#include "../support/behind_proxy.hpp"
 #include "tally_cluster.hpp"
 
 namespace muster::test {
@@ -38,6 +39,7 @@ TEST_F(HostInACrashLoop, LeavesItsShardsToTheOthersUntilItHasStayedUp) {
 
 TEST_F(HostInACrashLoop, DelaysItsShardsByTwoLeasesAtMost) {
     form(5);
+    crash_behind_proxy(*world, 4); // so each process is a member until its successor joins
     for (int life = 0; life < 2; ++life) {
         crash_and_restart(4);
         world->run_for(2s); // so it dies just before the takeover is complete
@@ -50,14 +52,14 @@ TEST_F(HostInACrashLoop, DelaysItsShardsByTwoLeasesAtMost) {
 TEST_F(HostInACrashLoop, AtANewAddressDoesNotDelayTheShardsOfItsPredecessor) {
     form(5);
     world->run_for(10s);
-    world->crash(4);
+    crash_behind_proxy(*world, 4);
     world->run_for(1s);
     const std::size_t successor = join();
     ASSERT_TRUE(world->run_until([&] { return !(*world)[0].snapshot().find((*world)[4].address); }, 5s));
     world->run_for(200ms);
     ASSERT_LT(shards_on_hosts_before(4), options.count) << "the takeover is under way";
 
-    world->crash(successor);
+    crash_behind_proxy(*world, successor);
     world->run_for(2500ms);
     EXPECT_EQ(shards_on_hosts_before(4), options.count);
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// How soon whole nodes remove a member, and whom they spare: with crash-after (protocol.md §15.13), with a
 /// failover-after below a second, and right after a join.
+#include "../support/behind_proxy.hpp"
 #include "../support/own_majority.hpp"
 #include "../support/short_times.hpp"
 #include "base/crash_role.hpp"
@@ -91,11 +92,13 @@ protected:
 class CrashAfter : public Detection {
 protected:
     CrashAfter() { settings.crash_after = 4s; }
+    /// An exit that the others see would not wait for crash-after.
+    void crash(std::size_t node) { muster::test::crash_behind_proxy(*world, node); }
 };
 
 TEST_F(CrashAfter, RemovesAKilledLeaderOfThreeAndItsShardsReturn) {
     form(3);
-    world->crash(0);
+    crash(0);
     EXPECT_FALSE(is_removed_within(0, 4s));
     ASSERT_TRUE(is_removed_within(0, 500ms));
     EXPECT_THAT(at(1).daemon().decisions().at(0)->to_line(), HasSubstr("crash-after"));
@@ -108,8 +111,7 @@ TEST_F(CrashAfter, CountsForEachMemberWhileOthersKeepDying) {
         form(9);
         const Instant first = world->now();
         const std::array<std::size_t, 4> victims{8, 0, 6, 4}; // the leader too
-        for (int i = 0; i < 4; ++i)
-            world->after(i * gap, [this, node = victims.at(i)] { world->crash(node); });
+        for (int i = 0; i < 4; ++i) world->after(i * gap, [this, node = victims.at(i)] { crash(node); });
         for (int i = 0; i < 4; ++i) {
             EXPECT_FALSE(is_removed_within(victims.at(i), first + i * gap + 4s - world->now()));
             ASSERT_TRUE(is_removed_within(victims.at(i), 900ms)) << i << " at a gap of " << gap / 1ms;
@@ -121,7 +123,7 @@ TEST_F(CrashAfter, DoesNotWaitForAPausedMemberAndSparesIt) {
     form(5);
     world->pause(4, 18s);
     world->run_for(10s);
-    world->crash(3);
+    crash(3);
     EXPECT_TRUE(is_removed_within(3, 4500ms));
     EXPECT_FALSE(is_removed_within(4, 40s));
 }
@@ -129,8 +131,8 @@ TEST_F(CrashAfter, DoesNotWaitForAPausedMemberAndSparesIt) {
 TEST_F(CrashAfter, ItsDownsDelayASilentMemberOnlyUntilTheGuardVotes) {
     form(7);
     world->pause(6, 1h);
-    world->crash(5);
-    world->after(18s, [this] { world->crash(4); });
+    crash(5);
+    world->after(18s, [this] { crash(4); });
     EXPECT_FALSE(is_removed_within(6, 20s));
     EXPECT_TRUE(is_removed_within(6, 8s));
 }
@@ -138,7 +140,7 @@ TEST_F(CrashAfter, ItsDownsDelayASilentMemberOnlyUntilTheGuardVotes) {
 TEST_F(CrashAfter, LeavesOneSideIfTheLeaderIsCutOffAsItComesDue) {
     for (Duration cut_at = 3700ms; cut_at <= 4300ms; cut_at += 200ms) {
         form(7);
-        world->crash(6);
+        crash(6);
         world->run_for(cut_at);
         world->partition({0, 2});
         for (int second = 0; second < 45; ++second, world->run_for(1s)) running_shards();
@@ -149,9 +151,9 @@ TEST_F(CrashAfter, LeavesOneSideIfTheLeaderIsCutOffAsItComesDue) {
 
 TEST_F(CrashAfter, CountsLaterDeathsAgainstTheMajority) {
     form(4);
-    world->crash(3);
+    crash(3);
     world->run_for(2s);
-    world->crash(2);
+    crash(2);
     world->run_for(500ms);
     EXPECT_THAT(why(1), HasSubstr("decides in 20 s"));
     EXPECT_FALSE(is_removed_within(3, 19s));
@@ -160,9 +162,9 @@ TEST_F(CrashAfter, CountsLaterDeathsAgainstTheMajority) {
 
 TEST_F(CrashAfter, EveryMemberCountsDownToIt) {
     form(16);
-    world->crash(9);
+    crash(9);
     world->run_for(1500ms);
-    world->crash(5);
+    crash(5);
     world->run_for(1s);
     std::vector<std::string> waits;
     for (const std::size_t node : world->running()) waits.push_back(why(node));
@@ -182,7 +184,7 @@ TEST_F(CrashAfter, TheMonitorsOfAPausedMemberCountDownToStableAfter) {
 TEST_F(CrashAfter, NeedsNoSettingOnTheOtherMembers) {
     without_settings = {0, 1};
     form(3);
-    world->crash(2);
+    crash(2);
     EXPECT_TRUE(is_removed_within(2, 4500ms));
 }
 
@@ -196,7 +198,7 @@ TEST_F(CrashAfter, AMemberWithoutItOutlastsFifteenSecondsOfRefusals) {
 TEST_F(CrashAfter, NorDoesSuchAMemberGoWithOneThatHasCrashed) {
     without_settings = {4};
     form(5);
-    world->crash(3);
+    crash(3);
     refuse(4, 15s);
     EXPECT_FALSE(is_removed_within(4, 21s));
     EXPECT_TRUE(is_removed_within(3, 1s));
@@ -307,7 +309,7 @@ TEST_F(CrashAfter, IsNotHeldBackByTheDeadMembersAccusationOfOneWithoutIt) {
                                                                              at(4).identity.value());
     };
     ASSERT_TRUE(world->run_until(is_accused, 15s));
-    world->crash(3);
+    crash(3);
     world->heal();
     EXPECT_TRUE(is_removed_within(3, 10s));
     EXPECT_FALSE(is_removed_within(4, 40s));
@@ -375,7 +377,7 @@ TEST_F(CrashAfter, IsInEffectBesideAVoterInADryRun) {
     dry_runner = 3;
     without_settings = {3};
     form(5);
-    world->crash(4);
+    crash(4);
     EXPECT_TRUE(is_removed_within(4, 5s));
 }
 
@@ -401,7 +403,7 @@ TEST_F(CrashAfter, AppliesWhileAStallOfTheLeaderHoldsFailoverAfterBack) {
     form(5);
     world->pause(0, 1s);
     world->run_for(2s);
-    world->crash(4);
+    crash(4);
     EXPECT_FALSE(is_removed_within(4, 4s));
     EXPECT_TRUE(is_removed_within(4, 500ms));
 }

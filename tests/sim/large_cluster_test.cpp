@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Clusters of more than 100 nodes with default settings, whose leaders are slow or gone.
+#include "../support/behind_proxy.hpp"
 #include "sim/world/node_cpu.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
@@ -94,7 +95,7 @@ TEST(LargeCluster, RemovesTheKilledRackOfItsLeaderSoonAfterCrashAfter) {
     ASSERT_TRUE(settles(world, size, 10s));
     world.run_for(12s);
 
-    for (const std::size_t i : first_in_line(world, rack)) world.crash(i);
+    for (const std::size_t i : first_in_line(world, rack)) muster::test::crash_behind_proxy(world, i);
     EXPECT_TRUE(settles(world, size - rack, 6500ms)) << world.disagreement();
 }
 
@@ -123,7 +124,7 @@ TEST(LargeCluster, FindsTheCrashOfOneMemberOfAFrozenRack) {
     const std::vector<std::size_t> line = first_in_line(world, size);
     for (const std::size_t i : std::span{line}.last(rack)) world.pause(i, 1h);
     world.run_for(5s);
-    world.crash(line.back());
+    muster::test::crash_behind_proxy(world, line.back());
     world.run_for(7s);
     EXPECT_EQ(world[line.front()].snapshot().state->members().size(), size - 1);
 }

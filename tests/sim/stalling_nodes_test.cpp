@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Nodes that keep stalling for seconds (protocol.md §12.9, Starved nodes).
+#include "../support/behind_proxy.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
 #include <muster/metrics.hpp>
@@ -187,7 +188,7 @@ TEST(StallingNodes, WithSlowHeartbeatsNoticeACutInTimeDespiteShortStalls) {
 TEST(StallingNodes, LeaveTheSpreadingOfRecordsToTheLeaderAndTheRounds) {
     Cluster cluster{24};
     cluster.starve(first(24), stall_time);
-    for (const std::size_t victim : {21U, 22U, 23U}) cluster.world.crash(victim);
+    for (const std::size_t victim : {21U, 22U, 23U}) muster::test::crash_behind_proxy(cluster.world, victim);
     cluster.world.run_for(1min);
     EXPECT_GT(cluster.sum("cluster.eager.skipped"), 0);
     for (const std::size_t node : cluster.world.running())

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// A wave of faults in a cluster with default settings that uses half of its cores when idle.
+#include "../support/behind_proxy.hpp"
 #include "sim/shared_cpu.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
@@ -61,7 +62,7 @@ TEST_P(StarvedCluster, TakesSixFaultsAndTheirReplacementWithoutAFalseAccusation)
     for (std::size_t i = 1; i <= 6; ++i) {
         run(300ms);
         victims.insert(30 * i);
-        i % 3 == 1 ? world.crash(30 * i) : world.pause(30 * i, 1h);
+        i % 3 == 1 ? muster::test::crash_behind_proxy(world, 30 * i) : world.pause(30 * i, 1h);
     }
     const Instant last_fault = world.now();
     while (!are_all_victims_known() && world.now() < last_fault + 10s) run(100ms);
