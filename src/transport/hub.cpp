@@ -26,6 +26,7 @@ Identity HubView::identity() const { return hub_.identity.get(); }
 bool HubView::stops() const { return hub_.stopping; }
 bool HubView::acquainted(const Address& address) const { return hub_.reporter.acquainted(address); }
 bool HubView::has_place_for_stranger() const { return hub_.acceptor_.has_place_for_stranger(); }
+bool HubView::has_place_for_silent() { return hub_.acceptor_.has_place_for_silent(); }
 /// A link asks this about the peer of its handshake, and must not be re-entered meanwhile.
 Quarantined HubView::quarantine_of(const UniqueAddress& node) {
     const Quarantined quarantined = hub_.quarantine_of(node);
@@ -71,6 +72,9 @@ void HubControl::add_service(const wire::ServiceFrame& frame, FrameService& serv
 bool HubControl::send_frame(const wire::ServiceFrame& frame, const UniqueAddress& to,
                             std::span<const std::byte> fields) {
     return hub_.routes().send_frame(frame, to, fields);
+}
+void HubControl::keep_silent_connections(std::span<const UniqueAddress> monitors) {
+    hub_.silent().keep(monitors);
 }
 std::optional<Errc> HubControl::shortage() { return hub_.shortage(); }
 
@@ -311,6 +315,7 @@ void Hub::take_uid(Uid uid) {
     for (const auto& association : table_.all()) association->renew();
     sessions_.end_all();
     acceptor_.close_all(wire::GoodbyeReason::Incarnation, {});
+    silent_.close_all();
 }
 
 void Hub::shutdown(Instant deadline, UniqueFunction<void()> done) {
@@ -321,6 +326,8 @@ void Hub::shutdown(Instant deadline, UniqueFunction<void()> done) {
     flush_deadline = deadline - std::clamp((deadline - now()) / 4, Duration{}, goodbye_time_max);
     reporter.stop();
     acceptor_.close_listener();
+    silent_.close_all();
+    silent_.stop();
     claims_.stop();
     renewal_.stop();
     names_.stop();
@@ -346,6 +353,7 @@ net::Task<void> Hub::finish(std::shared_ptr<Hub> hub, Instant deadline, UniqueFu
         }
     };
     const net::TimerId timer = hub->runtime.schedule(deadline, std::move(late));
+    co_await hub->silent_.join();
     co_await hub->claims_.join();
     co_await hub->names_.join();
     co_await hub->tasks.join();
@@ -393,6 +401,7 @@ void Hub::abandon() {
     if (guard) guard->stop();
     reporter.finish();
     leave_neighbours();
+    silent_.stop();
     claims_.stop();
     renewal_.stop();
     names_.stop();
@@ -408,6 +417,7 @@ void Hub::abandon() {
 }
 
 net::Task<void> Hub::outlive(std::shared_ptr<Hub> hub) {
+    co_await hub->silent_.join();
     co_await hub->claims_.join();
     co_await hub->names_.join();
     co_await hub->tasks.join();

@@ -13,6 +13,7 @@
 #include "transport/connecting/link_renewal.hpp"
 #include "transport/connecting/name_prefetch.hpp"
 #include "transport/connecting/same_host.hpp"
+#include "transport/connecting/silent_connections.hpp"
 #include <chrono>
 #include <memory>
 #include <string_view>
@@ -30,6 +31,7 @@ public:
     bool stops() const override;
     bool acquainted(const Address& address) const override;
     bool has_place_for_stranger() const override;
+    bool has_place_for_silent() override;
     Quarantined quarantine_of(const UniqueAddress& node) override;
     std::optional<SideReport> side_report_for(const UniqueAddress& dialler,
                                               bool is_quarantined) const override;
@@ -59,6 +61,7 @@ public:
     void refuse_tells_to(const UniqueAddress& leaver) override;
     void stop_intake() override;
     void set_own_side(const OwnSide& side) override;
+    void keep_silent_connections(std::span<const UniqueAddress> monitors) override;
     std::optional<Errc> shortage() override;
     std::shared_ptr<wire::ExcessBudget> excess_budget() const override;
     TellResult tell_from_loop(const ActorAddress& to, const Tell& tell) override;
@@ -110,6 +113,7 @@ public:
     InboundSessions& sessions() noexcept { return sessions_; }
     AssociationTable& table() noexcept { return table_; } ///< any thread: get()
     ClaimCheck& claims() noexcept { return claims_; }
+    SilentConnections& silent() noexcept { return silent_; }
     MessageRoutes& routes() noexcept { return routes_; }
 
 protected:
@@ -125,6 +129,7 @@ private:
 
     void inbound_established(LiveLink& link) override;
     void inbound_proven(const std::shared_ptr<LiveLink>& link) override;
+    void inbound_silent(LiveLink& link) override { acceptor_.silent(link); }
     void inbound_ended(LiveLink& link) override;
     void peer_stops(const UniqueAddress& node) override;
     void answer(const UniqueAddress& peer, const ClusterMessage& message) override {
@@ -164,6 +169,7 @@ private:
     const AssociationServices association_services_{{link_services_, acceptor_, same_host_, claims_}, *this};
     AssociationTable table_{*this, association_services_};
     MessageRoutes routes_{*this, table_, acceptor_};
+    SilentConnections silent_{*this, acceptor_};
     LinkRenewal renewal_{*this};
     NamePrefetch names_{*this};
     DeadlockDetector deadlocks_;

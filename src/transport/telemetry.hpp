@@ -29,6 +29,10 @@ constexpr MetricRow transport_metrics[] = {
      Kind::Counter,
      "Unix socket connections by another user or without a valid token"},
     {{"transport.side_channels.opened"}, Kind::Counter, "temporary connections for failure detection"},
+    {{"transport.connections.silent"},
+     Kind::Gauge,
+     "connections by which monitors would notice this process's exit; with fewer than 2, as behind a proxy, "
+     "it is not removed at once"},
     {{"transport.listens.failed"}, Kind::Counter, "listeners that could not be opened"},
     {{"transport.io_loops.reports.dropped"},
      Kind::Counter,

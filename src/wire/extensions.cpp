@@ -64,6 +64,10 @@ std::vector<std::byte> extensions_with(Elsewhere /*elsewhere*/) {
     return encoded(ExtensionTag::Elsewhere, {});
 }
 
+std::vector<std::byte> extensions_with(const Endpoints& endpoints) {
+    return encoded(ExtensionTag::Endpoints, {endpoints.bytes.begin(), endpoints.bytes.end()});
+}
+
 void add_extension(std::vector<std::byte>& extensions, const IncarnationProof& proof) {
     Value value{proof.key.begin(), proof.key.end()};
     value.insert(value.end(), proof.signature.begin(), proof.signature.end());
@@ -140,6 +144,15 @@ result<std::optional<SideReport>> side_report(std::span<const std::byte> extensi
     } catch (...) {
         return detail::decode_error("side report", reader.field());
     }
+}
+
+result<std::optional<Endpoints>> endpoints(std::span<const std::byte> extensions) {
+    Endpoints found;
+    const auto value = find(extensions, ExtensionTag::Endpoints, found.bytes.size());
+    if (!value) return value.error();
+    if (!*value) return std::optional<Endpoints>{};
+    std::ranges::copy(**value, found.bytes.begin());
+    return std::optional{found};
 }
 
 result<bool> is_elsewhere(std::span<const std::byte> extensions) {

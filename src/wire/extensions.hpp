@@ -22,6 +22,7 @@ enum class ExtensionTag : std::uint32_t {
     Elsewhere = 4,        ///< in a HelloReply
     IncarnationProof = 5, ///< in both, over TLS
     SideReport = 6,       ///< in a HelloReply
+    Endpoints = 7,        ///< in both, for a silent connection
 };
 
 /// Drawn anew for each HelloReply; good for one Hello.
@@ -53,10 +54,18 @@ struct IncarnationProof {
     bool operator==(const IncarnationProof&) const = default;
 };
 
+/// The IP addresses and ports of a connection as one side sees them, the dialler's first. A proxy or NAT
+/// between the two makes them differ.
+struct Endpoints {
+    std::array<std::byte, 36> bytes{};
+    bool operator==(const Endpoints&) const = default;
+};
+
 std::vector<std::byte> extensions_with(const SameHostOffer& offer);
 std::vector<std::byte> extensions_with(const SameHostToken& token);
 std::vector<std::byte> extensions_with(const Pairing& pairing);
 std::vector<std::byte> extensions_with(Elsewhere elsewhere);
+std::vector<std::byte> extensions_with(const Endpoints& endpoints);
 /// Behind those that are there, which this build has written.
 void add_extension(std::vector<std::byte>& extensions, const IncarnationProof& proof);
 void add_extension(std::vector<std::byte>& extensions, const SideReport& report);
@@ -68,6 +77,7 @@ result<std::optional<SameHostToken>> same_host_token(std::span<const std::byte> 
 result<std::optional<Pairing>> pairing(std::span<const std::byte> extensions);
 result<std::optional<IncarnationProof>> incarnation_proof(std::span<const std::byte> extensions);
 result<std::optional<SideReport>> side_report(std::span<const std::byte> extensions);
+result<std::optional<Endpoints>> endpoints(std::span<const std::byte> extensions);
 result<bool> is_elsewhere(std::span<const std::byte> extensions);
 
 /// Takes as long whatever the difference is.

@@ -26,6 +26,7 @@ std::ostream& operator<<(std::ostream& out, LinkEvent event) {
     case LinkEvent::Accepted: return out << "Accepted";
     case LinkEvent::Answered: return out << "Answered";
     case LinkEvent::ProcessEnded: return out << "ProcessEnded";
+    case LinkEvent::SilentClosed: return out << "SilentClosed";
     }
     return out << "?";
 }

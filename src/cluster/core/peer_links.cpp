@@ -18,11 +18,13 @@ void open(PeerLink& link) {
     link.first_refusal.reset();
     link.refused_twice = false;
     link.stopping = false;
+    link.silent_closed_at.reset();
 }
 
 void answer(PeerLink& link) {
     link.replaced = false;
     link.proven = true;
+    link.silent_closed_at.reset();
 }
 
 void replace(PeerLink& link) {
@@ -64,6 +66,7 @@ PeerLink PeerLinks::on_event(const UniqueAddress& peer, LinkEvent event) {
     case LinkEvent::EndedWithoutGoodbye:
     case LinkEvent::GoodbyeLink:
     case LinkEvent::GoodbyeStopping: end(link, event); break;
+    case LinkEvent::SilentClosed:
     case LinkEvent::ReconnectRefused: break; // on_refused() notes it, where it is known whether it counts
     case LinkEvent::OtherIncarnation: replace(link); break;
     case LinkEvent::ProcessEnded: link.has_ended = true; break;
@@ -81,6 +84,10 @@ void PeerLinks::on_refused(const UniqueAddress& peer, Instant now) {
     } else if (now - *link.first_refusal >= refusals_apart) {
         link.refused_twice = true;
     }
+}
+
+void PeerLinks::on_silent_closed(const UniqueAddress& peer, Instant now) {
+    if (core_.gossip().has_member(peer)) link_of(peer).silent_closed_at = now;
 }
 
 void PeerLinks::forget_refusals() {

@@ -16,6 +16,9 @@ namespace muster {
 /// refuse once (§12.7).
 inline constexpr Duration refusals_apart = std::chrono::milliseconds{20};
 
+/// A refusal shows an exit only if it comes this soon after the close of the silent connection (§15.13).
+inline constexpr Duration exit_refusal_within = std::chrono::seconds{1};
+
 /// One incarnation's connections as ClusterCore::on_link() reported them.
 struct PeerLink {
     std::uint32_t open = 0;
@@ -23,10 +26,17 @@ struct PeerLink {
     bool said_goodbye = false; ///< the last one that ended did so in order
     std::optional<Instant> first_refusal;
     bool refused_twice = false;
-    bool stopping = false;  ///< GoodbyeStopping
-    bool replaced = false;  ///< another uid answers at its address
-    bool has_ended = false; ///< ProcessEnded
-    bool proven = false;    ///< it has answered at its address, and nobody else since
+    bool stopping = false;                   ///< GoodbyeStopping
+    bool replaced = false;                   ///< another uid answers at its address
+    bool has_ended = false;                  ///< ProcessEnded
+    bool proven = false;                     ///< it has answered at its address, and nobody else since
+    std::optional<Instant> silent_closed_at; ///< SilentClosed, unless it has connected or answered since
+
+    /// §15.13. Without has_ended a proxy that keeps the ports may be the cause, so a connection voids it.
+    bool has_exited() const noexcept {
+        return has_ended || (open == 0 && silent_closed_at && first_refusal &&
+                             *first_refusal - *silent_closed_at <= exit_refusal_within);
+    }
 };
 
 /// The links of all incarnations, strangers included. Nothing is kept of a removed one without a connection,
@@ -40,6 +50,7 @@ public:
     PeerLink on_event(const UniqueAddress& peer, LinkEvent event);
     /// Notes a refusal. Two that are far enough apart mean that nobody listens.
     void on_refused(const UniqueAddress& peer, Instant now);
+    void on_silent_closed(const UniqueAddress& peer, Instant now);
     /// Only what is refused from now on counts.
     void forget_refusals();
     /// Another process answers at this member's address.

@@ -40,6 +40,8 @@ public:
 
     /// See ClusterCore::confirmed_unreachable().
     std::vector<UniqueAddress> confirmed(Instant now) const;
+    /// See ClusterCore::has_exited().
+    bool has_exited(const UniqueAddress& node) const;
     /// See ClusterCore::seems_crashed().
     bool seems_crashed(const UniqueAddress& node, Instant now) const;
 

@@ -54,6 +54,7 @@ public:
     void start_margins(effect::Publish& published);
     void on_published(const effect::Publish& published);
     void update_departed() { resolver_.update_departed(); }
+    void on_exit(const UniqueAddress& node);
     void on_new_incarnation(Uid former);
     void tick();
     void on_timer(TimerKey key);
@@ -66,6 +67,9 @@ public:
     void share_own_side();
     /// Once a second.
     void tick_shortages();
+    /// Lets a few monitors notice the exit of this process (protocol.md §15.13). Call it once a second while
+    /// the members have converged, so that a start or a failure causes no further handshakes.
+    void tick_silent_connections();
     /// One step of the exchange between resolver, core and ownership lease, for which no effect may be
     /// waiting. False: nothing has changed.
     bool follow_electorate();

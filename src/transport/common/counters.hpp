@@ -98,6 +98,7 @@ struct Counters {
           links_renewed(m.counter("transport.links.renewed")),
           links_stalled(m.counter("transport.links.stalled")),
           side_channels(m.counter("transport.side_channels.opened")),
+          silent_connections(m.gauge("transport.connections.silent")),
           outbound(m.gauge("transport.links.outbound")), same_host(m.gauge("transport.links.same_host")),
           inbound(m.gauge("transport.links.inbound")), associations(m.gauge("transport.associations")) {
         // Released names that nothing counts any more.
@@ -198,6 +199,7 @@ struct Counters {
     Counter& links_renewed;
     Counter& links_stalled;
     Counter& side_channels;
+    Gauge& silent_connections;
     Gauge& outbound;
     Gauge& same_host;
     Gauge& inbound;

@@ -149,6 +149,16 @@ bool Acceptor::has_place_for_stranger() const {
     return places_.stranger(size() + elsewhere) || places_.stranger(strangers() + elsewhere);
 }
 
+bool Acceptor::has_place_for_silent() {
+    return link_count_.total() <= context_.options.inbound_connections_max / 2 && !shortage();
+}
+
+void Acceptor::silent(const LiveLink& link) {
+    for (const auto& other : links_.from(link.peer().address()))
+        if (other.get() != &link && phase_of(other) == Link::Phase::Silent)
+            other->close(wire::GoodbyeReason::Superseded, {});
+}
+
 void Acceptor::publish_counts() {
     link_count_.set(size());
     if (context_.options.io_loops != 0) stranger_count_.set(strangers());

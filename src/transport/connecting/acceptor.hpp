@@ -52,6 +52,11 @@ public:
     // --- for the links
     /// Whether one more link of a stranger (neither member nor seed) may stay.
     bool has_place_for_stranger() const;
+    /// Silent connections leave half of the places to the links. The loop with the listener also takes none
+    /// during a shortage().
+    bool has_place_for_silent();
+    /// `link` is silent: ends the earlier silent connection from its address.
+    void silent(const LiveLink& link);
     /// `link` is open: ends older links that it replaces, but no proven one. False when it only continues one
     /// of them.
     bool established(LiveLink& link);

@@ -29,6 +29,8 @@ net::Task<ConnectOutcome> connect_to(Context& context, Address address, net::Con
                                      FallbackWait wait = FallbackWait::Brief);
 /// After a handshake with `peer` at `endpoint`, which connect_to() then tries first.
 void remember_endpoint(Context& context, const Address& peer, const net::Endpoint& endpoint);
+/// An IPv4 address is the same whether or not a socket shows it as IPv6.
+wire::Endpoints endpoints_of(const net::Endpoint& dialler, const net::Endpoint& acceptor) noexcept;
 /// Sends `goodbye` on a connection that nothing else uses any more, and lingers, in a task of its own.
 void leave_connection(Context& context, std::shared_ptr<net::Connection> connection, Slice goodbye);
 /// The link with `peer` broke. Reports ProcessEnded if its process ends within a moment.

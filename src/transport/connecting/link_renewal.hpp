@@ -35,7 +35,8 @@ inline LinkRenewal::LinkRenewal(Context& context)
     : context_(context), timer_(context.runtime, [this] { retire_next(); }) {}
 
 inline void LinkRenewal::consider(const std::shared_ptr<LiveLink>& link) {
-    if (!link || !link->is_open() || !context_.guard->is_outdated(link->connection())) return;
+    const bool lasts = link && (link->is_open() || link->link().phase() == Link::Phase::Silent);
+    if (!lasts || !context_.guard->is_outdated(link->connection())) return;
     outdated_.push_back(link);
     if (!timer_.is_set()) timer_.set(context_.now());
 }

@@ -17,6 +17,8 @@ public:
     virtual void inbound_established(LiveLink& link) = 0;
     /// The peer that opened `link` lives at its address, so this node may send on it.
     virtual void inbound_proven(const std::shared_ptr<LiveLink>& link) = 0;
+    /// An accepted link has become the silent connection of its peer.
+    virtual void inbound_silent(LiveLink& link) = 0;
     /// An accepted link has ended, and is about to report that.
     virtual void inbound_ended(LiveLink& link) = 0;
     virtual void peer_stops(const UniqueAddress& peer) = 0;

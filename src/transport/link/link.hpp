@@ -37,6 +37,8 @@ public:
     virtual bool acquainted(const Address& address) const = 0;
     /// Whether one more link of somebody who is neither may stay.
     virtual bool has_place_for_stranger() const = 0;
+    /// Whether a member's silent connection may stay, which the node can do without.
+    virtual bool has_place_for_silent() { return false; }
     virtual Quarantined quarantine_of(const UniqueAddress& node) = 0;
     /// For the HelloReply to `dialler`; nothing if that needs none (protocol.md §5.14).
     virtual std::optional<SideReport> side_report_for(const UniqueAddress& /*dialler*/,
@@ -74,7 +76,8 @@ struct LinkLimits {
 /// received() says when, and each frame goes to session_frame(), service_frame() or else to
 /// frame(). frames_taken() when the reader has no more. While phase() is Replying or Claiming nothing is
 /// read. written() after each action::Write, stream_ended() when receiving fails, time() at deadline() and
-/// every now and then. over() once, when nothing is received any more.
+/// every now and then. over() once, when nothing is received any more. In Phase::Silent, any bytes are the
+/// peer's Goodbye, and close() answers them.
 ///
 /// Whoever sends anything but the frames of this value does it by its outflow(): the dialler, and the
 /// acceptor behind action::Proven. It says serve() before, send_failed() when that comes to nothing, and
@@ -89,6 +92,7 @@ public:
         Open,      ///< frames are taken
         Parting,   ///< this side has nothing more to say: what the peer said before it heard of that is taken
         Broken,    ///< a send failed: what the peer said before it went, a Goodbye perhaps, is still read
+        Silent,    ///< the acceptor only waits for the end of the stream (transport.md, Silent connections)
         Lingering, ///< either side said Goodbye, or the acceptor refused: what still comes is not acted on
         Ended,     ///< nothing comes any more
     };
@@ -98,6 +102,9 @@ public:
     };
     /// After a failed send the peer's Goodbye is awaited so long.
     static constexpr Duration linger_after_failure = std::chrono::milliseconds{100};
+
+    /// A silent connection has nothing to deliver, so its Goodbye does not hold up a shutdown for long.
+    static constexpr Duration silent_linger = std::chrono::milliseconds{100};
 
     struct About {
         UniqueAddress peer; ///< whom the handshake named; the unknown node before
@@ -124,7 +131,8 @@ public:
     /// Says Hello. `failure_level`: of the log, if it comes to nothing.
     void dialled(const Address& to, Instant deadline, LogLevel failure_level, LinkActions& out);
     /// `remote`: where the connection comes from. `extra`: added to the handshake timeout.
-    void accepted(std::string remote, Instant now, Via via = Via::Network, Duration extra = {});
+    void accepted(std::string remote, Instant now, Via via = Via::Network, Duration extra = {},
+                  const wire::Endpoints& endpoints = {});
 
     // --- what comes
     void received(Instant now) noexcept { about_.last_received = now; }
@@ -170,7 +178,8 @@ public:
     /// dialler when it is flushed.
     void close(wire::GoodbyeReason reason, std::string_view detail, Instant now, LinkActions& out);
     /// Ends an open link in favour of a new connection, also under a flood. What the peer has sent is still
-    /// taken, and what is queued goes on the next link. False: it is not open, or about to end anyway.
+    /// taken, and what is queued goes on the next link. False: it is neither open nor silent, or about to
+    /// end anyway.
     bool retire(Instant now, LinkActions& out);
     /// Gives the connection up for a reason of this side's.
     void fail(Errc code, std::string_view advice, LinkActions& out);
@@ -243,6 +252,7 @@ private:
     bool is_proven_here(const wire::Hello& hello, LinkActions& out);
     void agree(const wire::Agreement& agreement);
     bool is_elsewhere(const wire::Hello& hello);
+    bool stays_silent(const wire::Hello& hello);
     void offer_same_host(wire::HelloReply& reply);
     void report_side(const wire::HelloReply& reply, LinkActions& out);
     void take_offer(const wire::HelloReply& reply, LinkActions& out);
@@ -279,6 +289,7 @@ private:
     bool succeeded_ = false;
     bool served_ = false;    ///< accepted, and this node sends on it
     bool elsewhere_ = false; ///< the acceptor's reply says so
+    bool silent_ = false;    ///< likewise
     bool peer_is_newer_ = false;
     const LinkLimits& limits_;
     NodeView& node_;
@@ -289,6 +300,7 @@ private:
     Address dialled_;
     UniqueAddress self_; ///< what our Hello said
     std::string remote_;
+    wire::Endpoints endpoints_;                 ///< of an accepted connection
     std::optional<wire::GoodbyeReason> closed_; ///< this side said Goodbye: the end that follows is no loss
     std::optional<wire::GoodbyeReason> said_;   ///< the peer's
     std::string due_detail_;                    ///< of the goodbye that the outflow owes

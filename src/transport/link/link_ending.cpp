@@ -45,10 +45,14 @@ void Link::close(GoodbyeReason reason, std::string_view detail, Instant now, Lin
     due_detail_ = detail;
     if (phase_ == Phase::Replying) return; // replied() goes on from here
     say_goodbye(reason, detail, out);
-    deadline_ = now + linger_max;
+    deadline_ = now + (silent_ ? silent_linger : Duration{linger_max});
 }
 
 bool Link::retire(Instant now, LinkActions& out) {
+    if (phase_ == Phase::Silent) {
+        close(GoodbyeReason::Link, {}, now, out);
+        return true;
+    }
     if (phase_ != Phase::Open || outflow_.is_leaving()) return false;
     close(GoodbyeReason::Link, {}, now, out);
     if (!is_served() && is_main()) phase_ = Phase::Parting;
@@ -183,6 +187,12 @@ std::optional<LinkEnd> Link::loss() const noexcept {
 
 void Link::over(LinkActions& out) const {
     if (succeeded_) return;
+    if (silent_) {
+        // A firewall can reset a connection, but only the peer's kernel closes a direct one.
+        if (!closed_ && error_ && *error_ == Errc::end_of_stream)
+            out.emplace_back(action::Report{about_.peer, LinkEvent::SilentClosed});
+        return;
+    }
     if (!about_.was_open) {
         if (dials() || phase_ == Phase::Lingering)
             return; // a dialler's handshake has told its outcome; a refusal was said

@@ -32,8 +32,10 @@ void spare(const MemoryBudget& texts, bool acquainted, wire::Offer& offer) {
 
 // --- the side that accepted
 
-void Link::accepted(std::string remote, Instant now, Via via, Duration extra) {
+void Link::accepted(std::string remote, Instant now, Via via, Duration extra,
+                    const wire::Endpoints& endpoints) {
     remote_ = std::move(remote);
+    endpoints_ = endpoints;
     about_.via = via;
     about_.last_received = now;
     deadline_ = now + limits_.handshake_timeout + extra;
@@ -72,9 +74,13 @@ void Link::judge_hello(const FrameReader::Frame& frame, LinkActions& out) {
     }
     const bool is_quarantined = node_.quarantine_of(hello->from) != Quarantined::No;
     wire::HelloReply answer = answer_hello(mine, *hello, is_quarantined);
-    elsewhere_ = std::holds_alternative<wire::HelloAccepted>(answer.answer) && is_elsewhere(*hello);
+    const bool is_accepted = std::holds_alternative<wire::HelloAccepted>(answer.answer);
+    elsewhere_ = is_accepted && is_elsewhere(*hello);
+    silent_ = is_accepted && stays_silent(*hello);
     if (elsewhere_)
         answer.extensions = wire::extensions_with(wire::Elsewhere{});
+    else if (silent_)
+        answer.extensions = wire::extensions_with(endpoints_);
     else
         offer_same_host(answer);
     if (const auto side = node_.side_report_for(hello->from, is_quarantined))
@@ -103,6 +109,13 @@ bool Link::is_elsewhere(const wire::Hello& hello) {
     if (!(*theirs)->holds) about_.lost = (*theirs)->heard;
     const bool ours_wins = node_.identity().self.address() < hello.from.address();
     return pair->judge(hello.from, **theirs, ours_wins) == Pair::Stays::Ours;
+}
+
+/// A proxy closes its connections when it ends itself, so only a direct one can show the peer's exit.
+bool Link::stays_silent(const wire::Hello& hello) {
+    if (about_.lane != question_lane || about_.via != Via::Network || !about_.acquainted) return false;
+    const auto theirs = wire::endpoints(hello.extensions);
+    return theirs && *theirs == endpoints_ && node_.has_place_for_silent();
 }
 
 /// Whether the peer has this host's proof: a token that it was told over the network.
@@ -165,6 +178,11 @@ void Link::reply(wire::HelloReply reply, LinkActions& out, const std::string& al
 /// The peer has its answer. What may have to wait is believing it: nothing it says is looked at before the
 /// address has answered. That the bytes stay where they are bounds them, and keeps their order.
 void Link::replied(Instant now, LinkActions& out) {
+    if (silent_) {
+        phase_ = Phase::Silent;
+        deadline_.reset();
+        return close_if_due(now, out);
+    }
     if (refuses_ || elsewhere_ || about_.lane == question_lane) { // nothing else is said on it
         phase_ = Phase::Lingering;
         deadline_ = now + linger_max;

@@ -63,6 +63,9 @@ public:
     void refuse_tells_to(const UniqueAddress& leaver) override;
     void stop_intake() override;
     void mark_tells(const std::shared_ptr<FlushReport>& report, wire::Lane lane) override;
+    void keep_silent_connections(std::span<const UniqueAddress> monitors) override {
+        home_.silent().keep(monitors);
+    }
     std::optional<Errc> shortage() override { return home_.shortage(); }
     std::shared_ptr<wire::ExcessBudget> excess_budget() const override { return home_.budgets->excess; }
     TellResult tell_from_loop(const ActorAddress& to, const Tell& tell) override {

@@ -268,6 +268,9 @@ enum class LinkEvent : std::uint8_t {
     Accepted,         ///< this incarnation, as it calls itself, connected to this node
     Answered,         ///< exactly this incarnation answered a probe of its address; no connection remains
     ProcessEnded,     ///< the operating system that it shares with this node says that its process has ended
+    /// The peer's end of its silent connection was closed without Goodbye, as at an exit (protocol.md
+    /// §15.13). That connection reports nothing else, and does not count as open.
+    SilentClosed,
 };
 
 /// What it takes to reach a peer with whom no connection is open.

@@ -22,7 +22,7 @@ enum class SbrTrigger : std::uint8_t {
     QuarantinedByRemote, ///< protocol.md §15.6
     VoteCompleted,       ///< a decision that may have been chosen earlier (protocol.md §15.10)
     NoQuorum,            ///< this node's vote found no quorum in time
-    Early,               ///< failover-after (protocol.md §15.11) or crash-after (§15.13)
+    Early,               ///< failover-after (protocol.md §15.11), or crash-after or an exit (§15.13)
 };
 std::string_view to_string(SbrTrigger trigger) noexcept;
 

@@ -75,6 +75,8 @@ struct SbrSettings {
     /// A majority downs this member once its address has refused connections for this long, as after a crash
     /// (protocol.md §15.13). A firewall or a restarting proxy refuses too. Not set: as failover_after, but 4
     /// s. 0: off. Otherwise from 1 s to below stable_after, with a strategy that votes, and without dry_run.
+    /// Up to 4 s, the others also act at once on the FIN of its exit. A proxy that keeps the ports feigns
+    /// that.
     std::optional<std::chrono::milliseconds> crash_after{};
 
     bool operator==(const SbrSettings&) const = default;

@@ -54,6 +54,7 @@ void Checker::ended(std::size_t node, End how) {
     if (auto* known = s.incarnation(v.self)) {
         known->ended = s.world.now();
         known->crashed = how == End::Crashed;
+        known->was_killed = known->crashed && s.world.network().up(s.world.host(node));
     }
     if (how == End::Crashed) {
         s.unprotect_by_default();

@@ -62,6 +62,7 @@ struct Incarnation {
     Instant started;
     std::optional<Instant> ended;
     bool crashed = false;
+    bool was_killed = false;                        ///< it crashed while its machine ran on
     std::optional<UniqueAddress> bootstrapped_by{}; ///< identifies its cluster; empty until it is a member
 };
 
