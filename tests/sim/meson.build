@@ -56,7 +56,7 @@ test('sim-actors', executable('muster-sim-actor-tests',
   protocol: 'gtest', priority: 10, suite: 'long')
 test('sim-failures', executable('muster-sim-failure-tests', files('combined_test.cpp', 'electorate_test.cpp', 'no_descriptors_test.cpp', 'detection_test.cpp',
       'firewalled_joiner_test.cpp', 'lease_broken_links_test.cpp', 'shortage_scenario_test.cpp', 'scenario_defaults_test.cpp',
-      'coroutine_scenario_test.cpp', 'leave_intake_test.cpp'),
+      'coroutine_scenario_test.cpp', 'leave_intake_test.cpp', 'exit_test.cpp'),
     cpp_args: test_args, kwargs: world_test_kwargs),
   protocol: 'gtest', priority: 20, suite: 'long')
 has_many_worlds = get_option('optimization') != '0' and not is_sanitized

@@ -47,6 +47,14 @@ TEST(Extensions, CarryWhatADiallerKnowsOfThePair) {
     EXPECT_FALSE(pairing(encoded({{3, Bytes(48)}})));
 }
 
+TEST(Extensions, CarryTheEndpointsOfAConnection) {
+    const Endpoints said{{std::byte{7}}};
+    EXPECT_EQ(*endpoints(extensions_with(said)), said);
+    EXPECT_EQ(*endpoints(encoded({{7, Bytes(36)}})), Endpoints{});
+    EXPECT_EQ(*endpoints({}), std::nullopt);
+    EXPECT_FALSE(endpoints(encoded({{7, Bytes(35)}})));
+}
+
 TEST(Extensions, SayThatTheOtherConnectionStays) {
     EXPECT_TRUE(*is_elsewhere(extensions_with(Elsewhere{})));
     EXPECT_FALSE(*is_elsewhere({}));

@@ -163,6 +163,36 @@ TEST(Probes, AreNotNeededOfAProcessThatHasExited) {
     EXPECT_TRUE(node.confirms_b());
 }
 
+TEST(ExitEvidence, IsAFinAndARefusalInEitherOrder) {
+    for (const auto& [first, second] : {std::pair{LinkEvent::SilentClosed, LinkEvent::ReconnectRefused},
+                                        std::pair{LinkEvent::ReconnectRefused, LinkEvent::SilentClosed}}) {
+        Accuser node({b});
+        node.link(first);
+        EXPECT_FALSE(node.core.has_exited(b));
+        node.link(second);
+        EXPECT_TRUE(node.core.has_exited(b));
+        EXPECT_TRUE(node.confirms_b());
+    }
+}
+
+TEST(ExitEvidence, IsNoRefusalLongAfterTheFin) {
+    Accuser node({b});
+    node.link(LinkEvent::SilentClosed);
+    node.run_for(milliseconds{1001});
+    node.link(LinkEvent::ReconnectRefused);
+    EXPECT_FALSE(node.core.has_exited(b));
+}
+
+TEST(ExitEvidence, IsVoidOnceTheMemberHasConnectedOrAnswered) {
+    for (const LinkEvent life : {LinkEvent::Accepted, LinkEvent::Answered}) {
+        Accuser node({b});
+        for (const LinkEvent event :
+             {LinkEvent::SilentClosed, life, LinkEvent::EndedWithoutGoodbye, LinkEvent::ReconnectRefused})
+            node.link(event);
+        EXPECT_FALSE(node.core.has_exited(b));
+    }
+}
+
 TEST(Probes, AreNotNeededOfAQuarantinedMember) {
     Accuser node({b});
     node.core.quarantined(b, at(), node.out);

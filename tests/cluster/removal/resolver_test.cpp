@@ -4,6 +4,8 @@
 
 #include "../core_world.hpp"
 #include "base/crash_role.hpp"
+#include "base/failover_role.hpp"
+#include "cluster/sbr/poll_kind.hpp"
 #include <gtest/gtest.h>
 
 namespace muster::testing::resolver_test {
@@ -43,6 +45,14 @@ protected:
     bool is_removed_within(std::size_t index, Duration limit) {
         return world.run_until([&] { return world.status_of(0, index) == MemberStatus::Removed; }, limit);
     }
+    /// As the daemon does when the kernel has confirmed the exit.
+    void show_exit(const UniqueAddress& node, const Indices& witnesses) {
+        for (const std::size_t witness : witnesses)
+            world.input(witness, [&](ClusterCore& core, const Now& now, Effects& out) {
+                core.on_link(node, LinkEvent::ProcessEnded, now, out);
+                world.node(witness).resolver->on_exit(node, out);
+            });
+    }
 
     CoreWorld world{1, ClusterSettings{}};
 };
@@ -78,6 +88,54 @@ TEST_F(Resolvers, TellAJoinerTheMarginOfAMemberThatWasRemovedEarly) {
     add(5);
     EXPECT_LT(std::chrono::abs(resolver(5).removals_settled_at().value() - settled_at), 100ms);
     EXPECT_EQ(resolver(0).removals_settled_at(), settled_at);
+}
+
+TEST_F(Resolvers, VoteOutAMemberAtOnceWhenASecondMemberHasSeenItsExit) {
+    world.settings.roles = {detail::crash_role(15s)};
+    form(5);
+    const UniqueAddress exited = world.node(4).core->self();
+    world.crash(4);
+    show_exit(exited, {2});
+    EXPECT_FALSE(is_removed_within(4, 1s));
+    show_exit(exited, {3});
+    EXPECT_TRUE(is_removed_within(4, 200ms));
+}
+
+TEST_F(Resolvers, ActOnAnExitWithoutCrashAfterOnlyIfFailoverAfterIsInEffect) {
+    world.settings.roles = {std::string{detail::failover_role}};
+    world.resolver->settings.failover_after = 3s;
+    form(5);
+    const UniqueAddress first = world.node(4).core->self();
+    world.crash(4);
+    show_exit(first, {2, 3});
+    EXPECT_TRUE(is_removed_within(4, 200ms));
+
+    world.settings.roles = {};
+    world.resolver->settings.failover_after = 0s;
+    add(5);
+    const UniqueAddress second = world.node(3).core->self();
+    world.crash(3);
+    show_exit(second, {1, 2});
+    EXPECT_FALSE(is_removed_within(3, 10s));
+}
+
+TEST_F(Resolvers, DownNobodyOnReportsOfAnExitThatThePollDoesNotConfirm) {
+    world.settings.roles = {detail::crash_role(4s)};
+    form(5);
+    const UniqueAddress leader = world.node(0).core->self();
+    world.crash(4);
+    for (const std::size_t witness : {2U, 3U}) {
+        const VoteRequest report{world.node(witness).core->self(),
+                                 leader,
+                                 VotePhase::Poll,
+                                 poll_ballot(SbrPollKind::Exits, 1),
+                                 {world.node(4).core->self()}};
+        world.input(0, [&](ClusterCore&, const Now& now, Effects& out) {
+            world.node(0).resolver->on_message(report, now, out);
+        });
+    }
+    EXPECT_FALSE(is_removed_within(4, 3900ms));
+    EXPECT_TRUE(is_removed_within(4, 1s));
 }
 
 TEST_F(Resolvers, SuspendTheElectorateForAJoinerWithoutAStrategy) {

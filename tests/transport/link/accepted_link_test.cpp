@@ -2,6 +2,7 @@
 /// The rules of one connection (protocol.md §16, wire.md, Frames), on the side that accepted it, in virtual
 /// time.
 #include "link_driver.hpp"
+#include "transport/connecting/connections.hpp"
 
 namespace muster::transport::test {
 namespace {
@@ -131,6 +132,72 @@ TEST_F(Handshake, ThatOnlyAsksWhoAnswersOpensNothing) {
     EXPECT_FALSE(made.has<action::AskVerdict>());
     EXPECT_EQ(link.link.phase(), Phase::Lingering);
     EXPECT_EQ(link.link.deadline(), link.now + linger_max);
+}
+
+class SilentLink : public Accepting {
+protected:
+    SilentLink() { link.link.accepted("10.0.0.9:5555", link.now, Link::Via::Network, {}, seen_here); }
+
+    /// Whether the link stays, which its reply must say too.
+    bool stays_for(const wire::Endpoints& seen_there) {
+        wire::Hello asks = hello();
+        asks.lane = question_lane;
+        asks.extensions = wire::extensions_with(seen_there);
+        const HelloReply reply = link.frame(asks).said_a<HelloReply>().value();
+        EXPECT_TRUE(link.written().all.empty()) << "unread bytes would turn the peer's FIN into a reset";
+        const bool stays = link.link.phase() == Phase::Silent;
+        EXPECT_EQ(wire::endpoints(reply.extensions).value().has_value(), stays);
+        return stays;
+    }
+    std::vector<LinkEvent> events_at(Errc end) {
+        link.ended(end);
+        return link.over().reported();
+    }
+
+    const wire::Endpoints seen_here{{std::byte{1}}};
+};
+
+TEST_F(SilentLink, NeverTimesOutAndReportsAFin) {
+    ASSERT_TRUE(stays_for(seen_here));
+    EXPECT_TRUE(link.passes(24h).all.empty());
+    EXPECT_EQ(events_at(Errc::end_of_stream), std::vector{LinkEvent::SilentClosed});
+}
+
+TEST_F(SilentLink, ReportsNoReset) {
+    ASSERT_TRUE(stays_for(seen_here));
+    EXPECT_TRUE(events_at(Errc::reset).empty());
+}
+
+TEST_F(SilentLink, ReportsNoFinAfterAGoodbye) {
+    ASSERT_TRUE(stays_for(seen_here));
+    EXPECT_TRUE(link.close(GoodbyeReason::Link).said_a<Goodbye>());
+    EXPECT_EQ(link.link.deadline(), link.now + Link::silent_linger);
+    EXPECT_TRUE(events_at(Errc::end_of_stream).empty());
+}
+
+TEST_F(SilentLink, IsOnlyAnAddressCheckIfTheEndpointsDiffer) {
+    EXPECT_FALSE(stays_for({{std::byte{2}}}));
+    EXPECT_TRUE(events_at(Errc::end_of_stream).empty());
+}
+
+TEST_F(SilentLink, IsNotKeptForANonMember) {
+    node.members.clear();
+    EXPECT_FALSE(stays_for(seen_here));
+}
+
+TEST_F(SilentLink, IsNotKeptWithoutAPlace) {
+    node.place = false;
+    EXPECT_FALSE(stays_for(seen_here));
+}
+
+TEST(EndpointsOfAConnection, DifferInEachPortAndAddressButNotByTheFamilyOfASocket) {
+    const auto of = [](std::string_view dialler, std::uint16_t from, std::uint16_t to) {
+        return endpoints_of(net::Endpoint::parse(dialler, from).value(), net::Endpoint::loopback_v4(to));
+    };
+    EXPECT_EQ(of("10.0.0.1", 40000, 2551), of("::ffff:10.0.0.1", 40000, 2551));
+    EXPECT_NE(of("10.0.0.1", 40000, 2551), of("10.0.0.2", 40000, 2551));
+    EXPECT_NE(of("10.0.0.1", 40000, 2551), of("10.0.0.1", 40256, 2551));
+    EXPECT_NE(of("10.0.0.1", 40000, 2551), of("10.0.0.1", 40000, 2552));
 }
 
 TEST_F(Handshake, ThatIsClosedMeanwhileSaysGoodbyeWhenItIsDone) {

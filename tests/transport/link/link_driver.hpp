@@ -27,6 +27,7 @@ struct TestNode final : NodeView {
     bool stops() const override { return stopping; }
     bool acquainted(const Address& address) const override { return members.contains(address); }
     bool has_place_for_stranger() const override { return place; }
+    bool has_place_for_silent() override { return place; }
     Quarantined quarantine_of(const UniqueAddress& node) override {
         return harmless.contains(node)      ? Quarantined::Harmless
                : quarantined.contains(node) ? Quarantined::Yes
