@@ -212,6 +212,20 @@ TEST_F(Rejoining, ADownCommandIsFinal) {
     EXPECT_TRUE(world.agree({at[0], at[1], at[2], at[4]})) << "a new process may join";
 }
 
+TEST_F(Rejoining, ADownCommandIsFinalAlthoughItsNodeIsPreemptedAfterTheFirstWrite) {
+    form(3);
+    run_for(1s);
+    int writes = 0;
+    world.network.on_trace([&](const sim::TraceEvent& event) {
+        if (event.payload.empty() || event.segment.from != at[1]->host) return;
+        if (++writes == 2) at[1]->runtime->spend(500ms); // delays this write too
+    });
+    at[1]->daemon().down(world.address_of(2));
+    EXPECT_EQ(await_stop(2), nullptr);
+    EXPECT_GE(writes, 2);
+    world.network.on_trace({});
+}
+
 TEST_F(Rejoining, ANodeThatHasMissedItsDownCommandLeavesAgain) {
     form(3);
     cut({2});
