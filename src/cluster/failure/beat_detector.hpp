@@ -24,6 +24,11 @@ public:
     /// A sign of life; the next one is to come `within` that time. A lateness that ends an outage is not
     /// recorded.
     HeartbeatRecorded heard(Instant now, Duration within);
+    /// As heard(), for a sign of life that nobody has promised, and that so says nothing about lateness.
+    void renew(Instant now, Duration within) noexcept {
+        last_ = now;
+        promised_ = within;
+    }
 
     /// The first instant at which phi reaches the threshold if nothing comes.
     Instant deadline() const noexcept;

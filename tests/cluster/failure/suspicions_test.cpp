@@ -235,6 +235,23 @@ TEST(AwaitedMember, GetsPingsThatUseUpNoNumbers) {
     EXPECT_EQ(cluster.trouble, 0);
 }
 
+TEST(AwaitedMember, KeepsTheToleranceThatItsJitterHasEarned) {
+    MixedCluster cluster{0, 1ms};
+    OldNeighbour& slow = cluster.old[1];
+    slow.next_beat += 300ms;
+    for (const int beats = slow.beats; slow.beats == beats;) cluster.step();
+    cluster.run_for(5ms);
+
+    const Instant overdue = instant(cluster.elapsed + 1600ms);
+    const PeerHealth before = cluster.heartbeats.peers(overdue).at(1);
+    cluster.await(slow.self);
+    cluster.run_for(5ms);
+    const PeerHealth after = cluster.heartbeats.peers(overdue).at(1);
+    ASSERT_EQ(after.node, slow.self);
+    EXPECT_LT(after.since_last, before.since_last) << "the answer has come";
+    EXPECT_NEAR(after.phi, before.phi, 1e-6);
+}
+
 TEST(StrainedNode, SuspectsNobody) {
     MixedCluster cluster{0, 1ms};
     cluster.strain();
