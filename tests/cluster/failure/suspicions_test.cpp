@@ -252,6 +252,34 @@ TEST(AwaitedMember, KeepsTheToleranceThatItsJitterHasEarned) {
     EXPECT_NEAR(after.phi, before.phi, 1e-6);
 }
 
+TEST(MonitorOfNonVotingMembers, SendsHundredsOfHeartbeatsInSmallBursts) {
+    std::vector<Member> members{up(a, 1)};
+    for (int i = 0; i < 200; ++i)
+        members.emplace_back(node("g" + std::to_string(100 + i)), MemberStatus::Up,
+                             std::vector{std::string{NON_VOTING_ROLE}}, i + 2);
+    const MembershipState state{a, "default", std::make_shared<const Gossip>(gossip_of(members, {a}))};
+    MutualHeartbeats heartbeats{a, ClusterSettings{}};
+    heartbeats.on_published(state, diff_events(nullptr, &state), instant({}));
+
+    std::size_t largest = 0;
+    for (Duration now = 10ms; now < 8s; now += 10ms) {
+        Effects out;
+        heartbeats.on_timer(at(now), out);
+        std::size_t beats = 0;
+        for (const Effect& effect : out) {
+            const auto* const send = std::get_if<effect::Send>(&effect);
+            const auto* const beat = send != nullptr ? std::get_if<Beat>(&send->message) : nullptr;
+            if (beat == nullptr) continue;
+            ++beats;
+            Effects ignored;
+            heartbeats.on_beat({{send->to.address, Uid{1}}, 1, beat->number, 0, false}, at(now), ignored);
+        }
+        if (now > 6s) largest = std::max(largest, beats);
+    }
+    EXPECT_GT(largest, 10U);
+    EXPECT_LE(largest, 50U);
+}
+
 TEST(StrainedNode, SuspectsNobody) {
     MixedCluster cluster{0, 1ms};
     cluster.strain();
