@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Early suspicion (protocol.md §12.13), and heartbeats beside neighbours of release 0.15.0.
 #include "../core_support.hpp"
+#include "cluster/failure/heartbeat_monitor.hpp"
 #include "cluster/failure/mutual_heartbeats.hpp"
 #include "cluster/failure/suspicions.hpp"
 #include <functional>
@@ -68,6 +69,16 @@ TEST_F(Suspicion, IsCountedOnceAndAsksForAPingEachIntervalUntilABeatEndsIt) {
     suspicions.on_heard(peer, instant(4500ms));
     EXPECT_TRUE(suspicions.suspected().empty());
     EXPECT_EQ(suspicions.next(), Instant::max());
+}
+
+TEST_F(Suspicion, EndsWhenTheNodeStops) {
+    ClusterCore core = core_with(a, gossip_of({up(a, 1), up(peer, 2)}, {a, peer}));
+    tell(core, Beat{peer, 1, 0, 200, false});
+    for (Duration now{}; now < 250ms; now += 1ms) core.on_timer({CoreTimer::Beat, 0}, at(now), out);
+    ASSERT_EQ(core.heartbeats().mutual().suspected(), std::vector{peer});
+    core.on_quarantined_by(peer, at(250ms), out);
+    ASSERT_TRUE(core.is_stopped());
+    EXPECT_TRUE(core.heartbeats().mutual().suspected().empty());
 }
 
 /// The heartbeats of release 0.15.0 with the preset lan, towards one neighbour.
