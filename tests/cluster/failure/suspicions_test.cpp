@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Early suspicion (protocol.md §12.13), and heartbeats beside neighbours of release 0.15.0.
 #include "../core_support.hpp"
+#include "cluster/failure/heartbeat_monitor.hpp"
 #include "cluster/failure/mutual_heartbeats.hpp"
 #include "cluster/failure/suspicions.hpp"
 #include <functional>
@@ -68,6 +69,16 @@ TEST_F(Suspicion, IsCountedOnceAndAsksForAPingEachIntervalUntilABeatEndsIt) {
     suspicions.on_heard(peer, instant(4500ms));
     EXPECT_TRUE(suspicions.suspected().empty());
     EXPECT_EQ(suspicions.next(), Instant::max());
+}
+
+TEST_F(Suspicion, EndsWhenTheNodeStops) {
+    ClusterCore core = core_with(a, gossip_of({up(a, 1), up(peer, 2)}, {a, peer}));
+    tell(core, Beat{peer, 1, 0, 200, false});
+    for (Duration now{}; now < 250ms; now += 1ms) core.on_timer({CoreTimer::Beat, 0}, at(now), out);
+    ASSERT_EQ(core.heartbeats().mutual().suspected(), std::vector{peer});
+    core.on_quarantined_by(peer, at(250ms), out);
+    ASSERT_TRUE(core.is_stopped());
+    EXPECT_TRUE(core.heartbeats().mutual().suspected().empty());
 }
 
 /// The heartbeats of release 0.15.0 with the preset lan, towards one neighbour.
@@ -233,6 +244,51 @@ TEST(AwaitedMember, GetsPingsThatUseUpNoNumbers) {
     EXPECT_FALSE(numbers.empty());
     EXPECT_LE(numbers.size(), 2U);
     EXPECT_EQ(cluster.trouble, 0);
+}
+
+TEST(AwaitedMember, KeepsTheToleranceThatItsJitterHasEarned) {
+    MixedCluster cluster{0, 1ms};
+    OldNeighbour& slow = cluster.old[1];
+    slow.next_beat += 300ms;
+    for (const int beats = slow.beats; slow.beats == beats;) cluster.step();
+    cluster.run_for(5ms);
+
+    const Instant overdue = instant(cluster.elapsed + 1600ms);
+    const PeerHealth before = cluster.heartbeats.peers(overdue).at(1);
+    cluster.await(slow.self);
+    cluster.run_for(5ms);
+    const PeerHealth after = cluster.heartbeats.peers(overdue).at(1);
+    ASSERT_EQ(after.node, slow.self);
+    EXPECT_LT(after.since_last, before.since_last) << "the answer has come";
+    EXPECT_NEAR(after.phi, before.phi, 1e-6);
+}
+
+TEST(MonitorOfNonVotingMembers, SendsHundredsOfHeartbeatsInSmallBursts) {
+    std::vector<Member> members{up(a, 1)};
+    for (int i = 0; i < 200; ++i)
+        members.emplace_back(node("g" + std::to_string(100 + i)), MemberStatus::Up,
+                             std::vector{std::string{NON_VOTING_ROLE}}, i + 2);
+    const MembershipState state{a, "default", std::make_shared<const Gossip>(gossip_of(members, {a}))};
+    MutualHeartbeats heartbeats{a, ClusterSettings{}};
+    heartbeats.on_published(state, diff_events(nullptr, &state), instant({}));
+
+    std::size_t largest = 0;
+    for (Duration now = 10ms; now < 8s; now += 10ms) {
+        Effects out;
+        heartbeats.on_timer(at(now), out);
+        std::size_t beats = 0;
+        for (const Effect& effect : out) {
+            const auto* const send = std::get_if<effect::Send>(&effect);
+            const auto* const beat = send != nullptr ? std::get_if<Beat>(&send->message) : nullptr;
+            if (beat == nullptr) continue;
+            ++beats;
+            Effects ignored;
+            heartbeats.on_beat({{send->to.address, Uid{1}}, 1, beat->number, 0, false}, at(now), ignored);
+        }
+        if (now > 6s) largest = std::max(largest, beats);
+    }
+    EXPECT_GT(largest, 10U);
+    EXPECT_LE(largest, 50U);
 }
 
 TEST(StrainedNode, SuspectsNobody) {
