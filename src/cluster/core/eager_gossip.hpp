@@ -182,7 +182,7 @@ private:
     bool hurries_ = true;               ///< with version_, or one before it that was not forwarded
     std::optional<Instant> forward_at_; ///< when the forward timer is due
     std::optional<Instant> last_forward_;
-    /// A token bucket, from which every forwarding takes one. It gains one per eager-interval-min.
+    /// A token bucket, from which every forwarding takes one. It gains one per interval().
     Instant next_token_at_ = Instant::min();
     ChangeKind change_kind_ = ChangeKind::Records; ///< of what has not been forwarded
     bool is_author_ = false;                       ///< of a change that the leader is not known to have

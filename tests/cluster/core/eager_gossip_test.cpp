@@ -144,6 +144,14 @@ TEST(EagerGossipSubject, ChangesOfMembersRunThreeForwardsAheadOfTheIntervalAfter
                   (std::vector<std::int64_t>{0, 0, 0, 0, 5, 5}));
 }
 
+TEST(EagerGossipSubject, ABurstOfChangesKeepsTheLongerIntervalOfALaggingNode) {
+    EagerOf node(d);
+    for (const int due : {850, 950})
+        node.health.on_timer(at(milliseconds{due}).monotonic, at(milliseconds{due + 50}).monotonic, node.out);
+    EXPECT_EQ(waits_of_changes(node, seconds{1}, ChangeKind::Members),
+              (std::vector<std::int64_t>{0, 0, 0, 0, 105, 105}));
+}
+
 TEST(EagerGossipSubject, RecordsMergedVersionsAndALateNodeKeepTheInterval) {
     const std::vector<std::int64_t> paced{0, 5, 5, 5, 5, 5};
     EagerOf accusing(d);
