@@ -79,6 +79,7 @@ PeerLink PeerLinks::on_event(const UniqueAddress& peer, LinkEvent event) {
 void PeerLinks::on_refused(const UniqueAddress& peer, Instant now) {
     if (core_.gossip().is_tombstoned(peer)) return;
     PeerLink& link = link_of(peer);
+    link.last_refusal = now;
     if (!link.first_refusal) {
         link.first_refusal = now;
     } else if (now - *link.first_refusal >= refusals_apart) {

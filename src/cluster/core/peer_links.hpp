@@ -16,7 +16,7 @@ namespace muster {
 /// refuse once (§12.7).
 inline constexpr Duration refusals_apart = std::chrono::milliseconds{20};
 
-/// A refusal shows an exit only if it comes this soon after the close of the silent connection (§15.13).
+/// A refusal shows an exit only if it is this near to the close of the silent connection (§15.13).
 inline constexpr Duration exit_refusal_within = std::chrono::seconds{1};
 
 /// One incarnation's connections as ClusterCore::on_link() reported them.
@@ -25,6 +25,7 @@ struct PeerLink {
     bool was_open = false;
     bool said_goodbye = false; ///< the last one that ended did so in order
     std::optional<Instant> first_refusal;
+    Instant last_refusal{}; ///< only with first_refusal
     bool refused_twice = false;
     bool stopping = false;                   ///< GoodbyeStopping
     bool replaced = false;                   ///< another uid answers at its address
@@ -35,7 +36,8 @@ struct PeerLink {
     /// §15.13. Without has_ended a proxy that keeps the ports may be the cause, so a connection voids it.
     bool has_exited() const noexcept {
         return has_ended || (open == 0 && silent_closed_at && first_refusal &&
-                             *first_refusal - *silent_closed_at <= exit_refusal_within);
+                             *first_refusal - *silent_closed_at <= exit_refusal_within &&
+                             *silent_closed_at - last_refusal <= exit_refusal_within);
     }
 };
 

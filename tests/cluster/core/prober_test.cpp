@@ -183,6 +183,16 @@ TEST(ExitEvidence, IsNoRefusalLongAfterTheFin) {
     EXPECT_FALSE(node.core.has_exited(b));
 }
 
+TEST(ExitEvidence, IsNoRefusalLongBeforeTheFin) {
+    Accuser node({b});
+    node.link(LinkEvent::ReconnectRefused);
+    node.run_for(milliseconds{1001});
+    node.link(LinkEvent::SilentClosed);
+    EXPECT_FALSE(node.core.has_exited(b));
+    node.link(LinkEvent::ReconnectRefused);
+    EXPECT_TRUE(node.core.has_exited(b));
+}
+
 TEST(ExitEvidence, IsVoidOnceTheMemberHasConnectedOrAnswered) {
     for (const LinkEvent life : {LinkEvent::Accepted, LinkEvent::Answered}) {
         Accuser node({b});
