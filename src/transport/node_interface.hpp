@@ -72,8 +72,8 @@ public:
     /// Sets the state from which all later handshakes make their side reports (protocol.md §5.14).
     virtual void set_own_side(const OwnSide& side) = 0;
 
-    /// Keeps a silent connection to a few of `monitors`, and closes those to other peers (transport.md,
-    /// Silent connections). It dials only within this call, so call it about once a second.
+    /// Keeps a silent connection to a few of `monitors` (sorted), and closes those to other peers
+    /// (transport.md, Silent connections). It dials only within this call, so call it about once a second.
     virtual void keep_silent_connections(std::span<const UniqueAddress> monitors) = 0;
 
     /// What this process lacks now to open or accept a connection, apart from its reserve of descriptors. It

@@ -144,6 +144,17 @@ TEST_F(Exits, NeedTwoWitnesses) {
     EXPECT_TRUE(are_removed_within({2}, 500ms));
 }
 
+TEST_F(Exits, AreNoticedByANewMonitorAlthoughDialsToAnotherOneKeepFailing) {
+    form(4, {1});
+    world->run_for(3min);
+    world->crash(3);
+    ASSERT_TRUE(are_removed_within({3}, at_once));
+    world->start(3);
+    settle();
+    world->crash(2);
+    EXPECT_TRUE(are_removed_within({2}, at_once));
+}
+
 TEST_F(Exits, AreNotInferredForAMemberWhoseCrashAfterIsRaisedOrOff) {
     for (const std::chrono::seconds after : {0s, 5s}) {
         options.configure = [after](std::size_t node, RemoteAdapterConfig& config) {

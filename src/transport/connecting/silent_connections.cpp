@@ -31,7 +31,10 @@ SilentConnections::SilentConnections(Context& context, Acceptor& acceptor)
     : context_(context), acceptor_(acceptor), dials_(context.runtime) {}
 
 void SilentConnections::keep(std::span<const UniqueAddress> monitors) {
-    std::vector<UniqueAddress> unused{monitors.begin(), monitors.end()};
+    if (!std::ranges::includes(monitors_, monitors)) next_dial_ = Instant::min();
+    monitors_.assign(monitors.begin(), monitors.end());
+
+    std::vector<UniqueAddress> unused = monitors_;
     for (std::shared_ptr<Witness>& witness : std::exchange(witnesses_, {})) {
         const bool is_outdated = // as in LinkRenewal
             witness->connection && context_.guard && context_.guard->is_outdated(*witness->connection);

@@ -45,7 +45,9 @@ private:
     Acceptor& acceptor_;
     net::TaskGroup dials_;
     std::vector<std::shared_ptr<Witness>> witnesses_; ///< open or being dialled; at most connections_max
+    std::vector<UniqueAddress> monitors_;             ///< of the last keep()
     /// After a failed dial. It is one for all peers, because the usual causes are a proxy or a lack of CPU.
+    /// A new monitor ends it.
     Duration pause_{};
     Instant next_dial_ = Instant::min();
 };
