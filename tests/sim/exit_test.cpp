@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// A process that has exited is removed at once, and nothing else is taken for an exit (protocol.md §15.13).
+#include "sim/firewall.hpp"
 #include <algorithm>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -202,6 +203,28 @@ TEST_F(Exits, CostEachNodeThreeConnectionsThatAreOpenedOnceAndClosedAtALeave) {
     }
     settle();
     for (const std::size_t node : world->running()) EXPECT_EQ(silent(node), 2);
+}
+
+TEST_F(Exits, CostNoDescriptorOfAMonitorThatLacksThem) {
+    for (const unsigned io_loops : {0U, 2U}) {
+        SCOPED_TRACE(io_loops);
+        options.config.transport.io_loops = io_loops;
+        form(3);
+        world->reset_connections(0, 2);
+        world->run_for(50ms); // for the link
+        ASSERT_EQ(silent(2), 1);
+
+        // The shortage begins between the accept and the Hello, because the simulator has no spares.
+        const std::int64_t accepted = metric(0, "net.accept.opened");
+        ASSERT_TRUE(world->run_until([&] { return metric(0, "net.accept.opened") > accepted; }, 2s));
+        set_lacks_descriptors(world->network(), world->host(0), true);
+        world->run_for(500ms);
+        EXPECT_EQ(silent(2), 1);
+
+        set_lacks_descriptors(world->network(), world->host(0), false);
+        world->run_for(3s);
+        EXPECT_EQ(silent(2), 2);
+    }
 }
 
 TEST_F(Exits, CostANodeBehindAProxyFewerAndFewerDials) {
