@@ -68,6 +68,8 @@ OwnershipLease::OwnershipLease(const ClusterDaemonHandle& node)
 
 bool OwnershipLease::is_valid() const noexcept { return share_->service().is_valid(); }
 
+bool OwnershipLease::has_expired() const noexcept { return share_->service().has_expired(); }
+
 Registration OwnershipLease::on_change(SyncFunction<void(bool)> callback) const {
     return share_->observe(std::move(callback));
 }

@@ -98,6 +98,10 @@ constexpr MetricRow node_metrics[] = {
      Kind::Counter,
      "times that this process has started its node again, because it was downed or needed another address"},
     {{"node.ownership.expiries"}, Kind::Counter, "expiries of this node's ownership lease"},
+    {{"node.ownership.interruptions"},
+     Kind::Counter,
+     "times that this node's ownership lease stopped being valid, by an expiry or a lapse of contact; its "
+     "entities wait meanwhile"},
     {{"node.ownership.messages.ignored"},
      Kind::Counter,
      "lease messages that were malformed, for another incarnation, or from a Down member or non-member"},

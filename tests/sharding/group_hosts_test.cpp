@@ -116,6 +116,39 @@ TEST_F(HostedShards, StopRunningOnAFrozenNodeBeforeTheyBeginElsewhere) {
     EXPECT_FALSE(world[0].running());
 }
 
+/// The parameter has the number of hosts, and the one that fails. Host 0 leads, relays and coordinates.
+class FailedHost : public HostedShards,
+                   public testing::WithParamInterface<std::pair<std::size_t, std::size_t>> {
+protected:
+    void SetUp() override {
+        start_all(GetParam().first);
+        world.run_for(7s); // longer than a lease from before the last join
+    }
+    bool are_shards_back_within(Duration limit) {
+        return world.run_until([this] { return running_on(world.running()) == count; }, limit);
+    }
+    const std::size_t victim = GetParam().second;
+};
+
+TEST_P(FailedHost, ItsShardsAreBackWithin700msIfItRestartsAfter200) {
+    world.crash(victim);
+    world.run_for(200ms);
+    world.start(victim);
+    start_shards(victim);
+    EXPECT_TRUE(are_shards_back_within(500ms));
+}
+
+TEST_P(FailedHost, ItsShardsAreBackRightAfterTheRemovalIfItLosesPower) {
+    const UniqueAddress gone = *world[victim].identity;
+    world.power_off(victim);
+    ASSERT_TRUE(world.run_until([&] { return !world[1].snapshot().state->latest().has_member(gone); }, 4s));
+    EXPECT_TRUE(are_shards_back_within(50ms));
+}
+
+INSTANTIATE_TEST_SUITE_P(, FailedHost,
+                         testing::Values(std::pair{3U, 0U}, std::pair{3U, 2U}, std::pair{5U, 0U},
+                                         std::pair{5U, 4U}));
+
 TEST_F(HostedShards, AreSuspendedByALongStallAndKeepTheirState) {
     has_early_verdicts = false; // or the stall would cost the member
     start_all(3);

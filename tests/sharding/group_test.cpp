@@ -628,8 +628,10 @@ TEST_F(ShardMessages, WaitAtAHostWhoseLeaseHasExpired) {
     const std::size_t begun = begins[shard].size();
     world.cut({world.hosts[2]}, {world.hosts[0], world.hosts[1]});
     ASSERT_TRUE(world.run_until([&] { return !groups.at(2).runs(shard); }));
-    EXPECT_TRUE(groups.at(2).status().is_suspended);
-    for (const char* const message : {"a", "b"}) groups.at(2).tell(shard, "", text(message));
+    EXPECT_FALSE(groups.at(2).status().is_suspended) << "the lease has only lapsed";
+    groups.at(2).tell(shard, "", text("a"));
+    ASSERT_TRUE(world.run_until([&] { return groups.at(2).status().is_suspended; }, 5s));
+    groups.at(2).tell(shard, "", text("b"));
     run_for(1s);
     EXPECT_EQ(handled, 0U);
     world.heal();

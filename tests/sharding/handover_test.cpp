@@ -18,7 +18,7 @@ using sharding::HandoverWindow;
 class HandoverOnALink : public testing::Test {
 protected:
     void form() {
-        sim::WorldOptions options{.nodes = heirs + 1, .seed_nodes = 1};
+        sim::WorldOptions options{.nodes = heirs + 1 + bystanders, .seed_nodes = 1};
         options.config.transport.priority_bytes_max = lane_bytes;
         options.config.daemon.leave_timeout = leave_timeout;
         options.links.delay.min = options.links.delay.max = round_trip / 2;
@@ -88,7 +88,7 @@ protected:
 
         Duration longest{};
         for (giver().daemon().leave(); !is_nearly_complete(); has_arrived = false) {
-            EXPECT_TRUE(lease.is_valid());
+            EXPECT_FALSE(lease.has_expired());
             EXPECT_EQ(giver_metric("node.ownership.messages.dropped"), 0);
             EXPECT_EQ(giver_metric("sharding.offers.aborted"), 0);
             EXPECT_EQ(giver().daemon().tell(heir().address, probe), TellResult::Queued);
@@ -116,6 +116,7 @@ protected:
     std::size_t lane_bytes = TcpTransportOptions{}.priority_bytes_max;
     std::optional<std::chrono::milliseconds> leave_timeout;
     std::size_t heirs = 1;
+    std::size_t bystanders = 0;
     std::size_t types = 1;
     std::size_t shards = 64;
     std::size_t state_bytes = 1'000'000;
@@ -222,6 +223,7 @@ TEST_F(HandoverOnALink, ATypeThatIsDestroyedLeavesTheWindowToTheOthers) {
 }
 
 TEST_F(HandoverOnALink, AllTypesNoticeAFrozenHeirWhileTheyWaitForTheWindow) {
+    bystanders = 1; // the giver's lease needs contact with some member
     link_rate = 1'250'000;
     types = 12;
     shards = 1;

@@ -31,9 +31,17 @@ public:
 
     /// Whether the lease holds now, by a clock that counts suspension. It takes no lock, and turns false
     /// without the help of the node's loop. False for good once the node is Down or has run its exit tasks.
+    ///
+    /// It is also false during a *lapse*, when no other member has answered for about half a second (3.75 s
+    /// with the preset wan). After a pause of this process, that lasts for one round trip. Let work wait
+    /// through a lapse, and give it up only when has_expired().
     bool is_valid() const noexcept;
-    /// Calls back with each change of is_valid(), and soon if it is true already. An expiry during a stall is
-    /// reported after the stall.
+    /// Whether the node has no lease, not even a lapsed one. That is so before the first grant, 4 to 5 s
+    /// after the last renewal by default, and once the lease has ended for good. A renewal makes it false
+    /// again. Only is_valid() allows exclusive work, because a successor need not wait for the expiry.
+    bool has_expired() const noexcept;
+    /// Calls back with each change of is_valid(), and soon if it is true already. That includes lapses, but
+    /// not the expiry that may follow one. A change during a stall is reported after the stall.
     Registration on_change(SyncFunction<void(bool is_valid)> callback) const;
 
     /// Calls back once, with an epoch above `floor` and above all earlier ones, when every member has

@@ -79,8 +79,9 @@ struct ShardGroupOptions {
 /// After a crash delivery is at most once.
 ///
 /// The shards of a host that fails begin elsewhere, without their states, once it is removed and its lease
-/// has run out. A host that only stalls beyond its lease suspends its shards, and resumes with their states
-/// if it is still a member. Keep the group until the node has left, or its states are lost.
+/// has run out. A host that only stalls, or that no member answers for half a second, pauses its shards, and
+/// resumes with their states if it is still a member. Keep the group until the node has left, or its states
+/// are lost.
 class ShardGroup {
 public:
     static constexpr std::size_t count_max = 65'536;
@@ -104,8 +105,9 @@ public:
     /// On the Runtime's thread it deadlocks if a call on ShardHost::executor waits for that thread.
     ~ShardGroup();
 
-    /// Whether the shard has begun here and the node's lease holds. Takes no lock, and turns false by itself
-    /// while the loop is blocked. Inside a plain begin it is already true for that thread.
+    /// Whether the shard has begun here and the node's lease is valid. Takes no lock, and turns false by
+    /// itself while the loop is blocked, or the lease has lapsed (OwnershipLease::is_valid). Inside a plain
+    /// begin it is already true for that thread.
     bool runs(std::size_t shard) const noexcept;
     /// The token of the shard's begin while runs(shard). Takes no lock.
     std::optional<FencingToken> token(std::size_t shard) const noexcept;

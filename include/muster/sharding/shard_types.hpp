@@ -49,7 +49,7 @@ struct ShardGroupStatus {
     bool is_coordinator = false;
     std::uint64_t epoch = 0;
     std::vector<std::size_t> running; ///< ascending; includes suspended shards
-    bool is_suspended = false;        ///< shards have begun here, but the node's lease has expired
+    bool is_suspended = false;        ///< shards have begun here, but the lease has expired, not only lapsed
     std::size_t unrouted = 0;         ///< shards for which this node buffers messages
     std::size_t buffered_bytes = 0;
     std::size_t entities = 0;          ///< ShardHost::entities

@@ -100,6 +100,7 @@ private:
     bool end_some(Shard shard, net::TimeBudget& budget);
     void stop_or_lend(Shard shard, EntityTable::Slot& slot);
     void close_cells(Shard shard, UniqueFunction<void()> done);
+    void save_during_lapse(Shard shard);
     void sweep_some();
     /// True if it has emptied the slot.
     bool sweep(Hosted& hosted, EntityTable::Slot& slot);

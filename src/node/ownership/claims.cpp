@@ -60,6 +60,11 @@ void Claims::on_members_changed(bool has_removals, const View& view, Ledger& led
     recheck_margins(view);
     if (has_removals) round_.reset(); // the answers so far do not cover them
     if (!round_ || round_->members == 0 || round_->members == view.digest()) return;
+    // The answers for the new digest rely on each member that has joined being asked.
+    std::ranges::sort(round_->answered);
+    for (const Member& peer : view.peers())
+        if (has_joined(peer) && !sorted_contains(round_->answered, peer.unique_address()))
+            round_->missing.insert(peer.unique_address());
     round_->repeat_at = Instant::min();
     round_->sends = 0;
 }

@@ -41,10 +41,15 @@ struct Message {
     std::uint64_t members = 0;   ///< Claim: View::digest() to wait for, or 0; Records: names the change
     std::vector<FormerLease> formers{}; ///< ClaimGranted; in Release and Records: Ledger::records()
     bool is_failing = false;            ///< Renew: the sender's rounds find no quorum, so it cannot relay
-    std::uint64_t electorate = 0;       ///< Grant: the lowest version of the electorate for which it counts
+    /// Grant: the lowest version of the electorate for which it counts. With `contact`: the sender's version.
+    std::uint64_t electorate = 0;
+    Duration contact{}; ///< Renew and RelayRenew: the sender's contact time, or 0 if it announces none
 
     bool operator==(const Message&) const = default;
     bool is_grant() const noexcept { return kind == Kind::Grant || kind == Kind::RelayGrant; }
+    bool is_request() const noexcept { return kind == Kind::Renew || kind == Kind::RelayRenew; }
+    /// A Renew whose grant is too short to renew a lease.
+    bool is_contact_request() const noexcept { return contact != Duration{} && length == contact; }
     std::string encode() const;
     /// Nothing for an unknown kind, too few bytes or a number out of range. Bytes at the end are ignored.
     static std::optional<Message> decode(std::span<const std::byte> bytes);

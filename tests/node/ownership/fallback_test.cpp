@@ -32,7 +32,7 @@ public:
             std::vector<std::string> roles;
             if (length != lease_length) roles.emplace_back("muster:failover");
             members_.emplace_back(address, MemberStatus::Up, roles, static_cast<std::int32_t>(i) + 1);
-            nodes_.push_back({Protocol{strategy, 20s, length}, SbrModel{address, "default"}});
+            nodes_.push_back({Protocol{strategy, 20s, length, 525ms}, SbrModel{address, "default"}});
         }
         publish(members_.front());
     }
@@ -56,6 +56,27 @@ public:
                 members_[i].with_same_identity(members_[i].unique_address(), status, members_[i].up_number());
         publish(members_[changed.front()]);
     }
+    /// From then on the leases need contact. The next ten members are each one's neighbours.
+    void elect_all() {
+        SbrDecree decree{members_.front().unique_address()};
+        for (const Member& member : members_)
+            decree.entries.push_back({member.unique_address(), ElectorStatus::Voting});
+        const LeaderMandate mandate{std::make_shared<const SbrElectorate>(SbrElectorate{}.after(decree))};
+        for (std::size_t i = 0; i < size; ++i) {
+            nodes_[i].model.set_electorate(mandate.electorate);
+            act(i, [&](Protocol& protocol) { protocol.on_mandate(mandate, now_); });
+            Indices next(10);
+            for (std::size_t k = 0; k < next.size(); ++k) next[k] = (i + 1 + k) % size;
+            set_neighbours(i, next);
+        }
+    }
+    void set_neighbours(std::size_t i, const Indices& neighbours) {
+        std::vector<UniqueAddress> addresses;
+        addresses.reserve(neighbours.size());
+        for (const std::size_t neighbour : neighbours)
+            addresses.push_back(members_[neighbour].unique_address());
+        nodes_[i].protocol.set_neighbours(addresses);
+    }
     /// Spreads their renewals over one interval.
     void want(const Indices& holders) {
         for (const std::size_t i : holders) {
@@ -78,7 +99,7 @@ public:
         }
         for (auto& [address, message] : node.protocol.take_outbox(now_)) {
             const auto to = static_cast<std::size_t>(address.uid().value - 1);
-            ++sent_[message.kind];
+            ++(message.is_contact_request() ? contact_requests : sent_[message.kind]);
             if (!is_cut(i, to)) in_flight_.emplace(now_ + delay(i, to), Packet{i, to, message.encode()});
         }
     }
@@ -107,9 +128,13 @@ public:
     }
     /// How often a member has asked all others.
     std::size_t rounds() { return sent(Kind::Renew) / (size - 1); }
-    void reset_counts() { sent_.clear(); }
+    void reset_counts() {
+        sent_.clear();
+        contact_requests = 0;
+    }
 
     const Duration interval;
+    std::size_t contact_requests = 0;
     std::function<bool(std::size_t, std::size_t)> is_cut = [](std::size_t, std::size_t) { return false; };
     std::function<Duration(std::size_t, std::size_t)> delay = [](std::size_t, std::size_t) { return step; };
     Duration lateness{}; ///< of every timer that no message overtakes
@@ -338,6 +363,57 @@ TEST(LeaseFallback, AClusterWithoutUpMembersStillHasRelays) {
         EXPECT_EQ(cluster.lapsed(Protocols::all()), Indices{});
         EXPECT_LE(cluster.sent(), 12 * Protocols::messages_per_round);
     }
+}
+
+TEST(LeaseFallback, HoldersOnTheMajoritysSideKeepContactThroughASplit) {
+    Protocols cluster;
+    cluster.elect_all();
+    cluster.hold(Protocols::all());
+    const Indices minority = first(cluster.candidates(), 18);
+    cluster.is_cut = [&](auto a, auto b) { return is_among(minority, a) != is_among(minority, b); };
+    cluster.run_rounds(16);
+    EXPECT_EQ(cluster.lapsed(after(cluster.candidates(), 18)), Indices{});
+}
+
+TEST(LeaseFallback, AHolderWhoseNeighboursAreAllCutOffGoesOnToOtherMembers) {
+    Protocols cluster;
+    cluster.elect_all();
+    const std::size_t holder = cluster.candidates().back();
+    const Indices minority = first(cluster.candidates(), 10);
+    cluster.set_neighbours(holder, minority);
+    cluster.hold(Protocols::all());
+    cluster.is_cut = [&](auto a, auto b) { return is_among(minority, a) != is_among(minority, b); };
+    cluster.run_for(1s);
+    EXPECT_TRUE(cluster.is_valid(holder)) << "no substitute relays yet";
+    cluster.hold({});
+    cluster.run_rounds(12);
+    EXPECT_EQ(cluster.lapsed({holder}), Indices{});
+}
+
+TEST(LeaseTraffic, AHolderThatIsCutOffAsksForContactEverLessOften) {
+    Protocols cluster;
+    cluster.elect_all();
+    cluster.hold({30});
+    cluster.is_cut = [](auto a, auto b) { return a == 30 || b == 30; };
+    cluster.run_rounds(20);
+    EXPECT_GT(cluster.contact_requests, 10U);
+    EXPECT_LE(cluster.contact_requests, 20U);
+}
+
+TEST(LeaseTraffic, HoldersWithSlowGrantsNeitherLapseNorAskForContactUntilTheyAreFastAgain) {
+    Protocols cluster;
+    cluster.elect_all();
+    cluster.hold(Protocols::all());
+    cluster.delay = [](auto, auto) { return 300ms; };
+    cluster.run_rounds(4);
+    cluster.hold({});
+    cluster.run_rounds(16);
+    EXPECT_EQ(cluster.lapsed(Protocols::all()), Indices{});
+    EXPECT_EQ(cluster.contact_requests, 0U);
+
+    cluster.delay = [](auto, auto) { return 5ms; };
+    cluster.run_rounds(24);
+    EXPECT_GT(cluster.contact_requests, Protocols::size);
 }
 
 TEST(LeaseTraffic, AnUnansweredClaimIsRepeatedEverLessOften) {

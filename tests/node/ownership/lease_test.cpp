@@ -143,7 +143,7 @@ TEST(OwnershipLease, CostsNothingUnusedAndFewMessagesPerMemberInUse) {
     cluster.run_for(2s);
     const std::int64_t per_round = (cluster.tells_delivered() - before) / 5; // a round takes 400 ms
     EXPECT_GT(per_round, nodes);
-    EXPECT_LE(per_round, 4 * nodes) << "only the renewals are tells";
+    EXPECT_LE(per_round, 5 * nodes) << "only the renewals, and one request for contact, are tells";
 }
 
 TEST(OwnershipLease, ARenewalTakesTwoSendsWithItsGrantAndAcknowledgement) {
@@ -163,13 +163,44 @@ TEST(OwnershipLease, ARenewalTakesTwoSendsWithItsGrantAndAcknowledgement) {
     EXPECT_LT(added, renewals * 21 / 10);
 }
 
-TEST(OwnershipLease, SurvivesAStallOfTwoSecondsOfAnyNodeOrAll) {
+TEST(OwnershipLease, OnlyLapsesInAStallOfTwoSecondsOfAnyNodeOrAll) {
     LeaseCluster cluster{3};
     cluster.hold_all();
     for (const Nodes& stalled : {Nodes{0}, Nodes{1}, Nodes{2}, Nodes{0, 1, 2}}) {
-        for (const std::size_t node : stalled) cluster.world.pause(node, 2s);
-        EXPECT_TRUE(cluster.stay_valid({0, 1, 2}, 6123ms));
+        Nodes others{0, 1, 2};
+        for (const std::size_t node : stalled) {
+            cluster.world.pause(node, 2s);
+            std::erase(others, node);
+        }
+        EXPECT_TRUE(cluster.stay_valid(others, 1990ms));
+        EXPECT_FALSE(cluster.are_valid(stalled));
+        EXPECT_FALSE(cluster[stalled.front()].lease.has_expired());
+        EXPECT_TRUE(cluster.stay_valid(others, 20ms));
+        EXPECT_TRUE(cluster.stay_valid({0, 1, 2}, 4113ms));
     }
+    EXPECT_EQ(cluster[2].changes, (std::vector{true, false, true, false, true}));
+    EXPECT_EQ(cluster.total("node.ownership.interruptions"), 6);
+    EXPECT_EQ(cluster.total("node.ownership.expiries"), 0);
+}
+
+TEST(OwnershipLease, LapsesSoonAfterACutAndWarnsOnlyWhenItExpires) {
+    LeaseCluster cluster{3, with_slow_resolver};
+    cluster.hold_all();
+    cluster.world.partition({2});
+    cluster.run_for(530ms);
+    EXPECT_EQ(cluster[2].changes, (std::vector{true, false}));
+    cluster.run_for(3s);
+    EXPECT_EQ(cluster.world[2].log->count("node.ownership.expired"), 0U);
+    cluster.run_for(1500ms);
+    EXPECT_TRUE(cluster[2].lease.has_expired());
+    EXPECT_EQ(cluster.world[2].log->count("node.ownership.expired"), 1U);
+}
+
+TEST(OwnershipLease, NeedsNoContactWithoutAnElectorate) {
+    LeaseCluster cluster{3, [](std::size_t, RemoteAdapterConfig& config) { config.daemon.sbr.reset(); }};
+    cluster.hold_all();
+    cluster.world.partition({2});
+    EXPECT_TRUE(cluster.stay_valid({0, 1, 2}, 6s));
 }
 
 TEST(OwnershipLease, SurvivesTheDeathOfBothRelaysBeforeItIsDetected) {
@@ -312,14 +343,50 @@ TEST(Takeover, AddsNoWaitToTheResolversDecision) {
     EXPECT_LT(cluster.take_over(2), 100ms);
 }
 
-TEST(Takeover, WaitsOnlyForTheRestOfTheLeaseAfterAnEarlyVerdict) {
+TEST(Takeover, AddsNoWaitToAnEarlyVerdict) {
     LeaseCluster cluster{3};
     cluster.hold_all();
-    const Instant failed = cluster.world.now();
     cluster.world.power_off(0);
     ASSERT_TRUE(cluster.run_until_removed(2, 0));
-    cluster.take_over(2);
-    EXPECT_LT(cluster.world.now() - failed, 4500ms) << "a lease lasts 4 s, and its grant an eighth longer";
+    EXPECT_LT(cluster.take_over(2), 10ms);
+}
+
+/// Cuts off `victims` and downs them at once. Returns the time from then until node 1 has taken over.
+Duration time_to_replace(LeaseCluster& cluster, const Nodes& victims) {
+    const Instant failed = cluster.world.now();
+    cluster.world.partition(victims);
+    for (const std::size_t victim : victims) cluster.world[1].daemon().down(cluster.world[victim].address);
+    for (const std::size_t victim : victims) EXPECT_TRUE(cluster.run_until_removed(1, victim));
+    cluster.take_over(1);
+    const Duration took = cluster.world.now() - failed;
+    cluster.run_for(5s);
+    return took;
+}
+
+TEST(Takeover, WaitsOnlyForTheContactTimeOfOneVictim) {
+    for (const std::size_t victim : {0, 4}) { // a relay, and a node that uses one
+        LeaseCluster cluster{5};
+        cluster.hold_all();
+        EXPECT_LT(time_to_replace(cluster, {victim}), 610ms);
+    }
+}
+
+TEST(Takeover, WaitsInFullForTwoVictimsThatGiveEachOtherContact) {
+    LeaseCluster cluster{5};
+    cluster.hold_all();
+    EXPECT_GT(time_to_replace(cluster, {3, 4}), 3s);
+}
+
+TEST(Takeover, WaitsForTheLongerContactTimeOfThePresetWan) {
+    LeaseCluster cluster{3, [](std::size_t, RemoteAdapterConfig& config) {
+                             config.daemon.cluster.failure_detector = FailureDetectorSettings::wan();
+                         }};
+    cluster.hold_all();
+    cluster.world.pause(2, 2s);
+    EXPECT_TRUE(cluster.stay_valid({2}, 9s));
+    const Duration took = time_to_replace(cluster, {2});
+    EXPECT_GT(took, 3s);
+    EXPECT_LT(took, 4250ms);
 }
 
 TEST(Takeover, DoesNotWaitForAMemberThatLeftGracefully) {

@@ -228,8 +228,61 @@ TEST_F(TerminatedQuorum, ATakeoverThatWaitsForTheMarginAsksAgainWhenAMemberIsUp)
 TEST_F(TerminatedQuorum, ATakeoverAsksAgainIfAMemberBecameUpWhileItAsked) {
     const std::uint64_t epoch = start_takeover();
     join_successor_of(4);
+    protocol.on_message({node(4).address(), Uid{99}},
+                        {.kind = Kind::ClaimGranted, .to = node(0).uid(), .epoch = epoch}, now);
     report_margin(epoch);
     EXPECT_LE(protocol.due(), now);
+}
+
+TEST_F(TerminatedQuorum, ATakeoverAlsoWaitsForTheReplyOfAMemberThatBecameUpWhileItAsked) {
+    const std::uint64_t epoch = start_takeover();
+    join_successor_of(4);
+    receive(1, {.kind = Kind::ClaimGranted, .epoch = epoch});
+    EXPECT_FALSE(protocol.advance({now, {}}).has_value());
+}
+
+/// Member 4 has renewed its lease, and announced a contact time.
+class AnnouncedContact : public OwnershipWithElectorate {
+protected:
+    static constexpr Duration contact = 800ms;
+
+    AnnouncedContact() { receive(4, {.kind = Kind::Renew, .electorate = 1, .contact = contact}); }
+    Duration wait_after_down() {
+        decree({4}, ElectorStatus::Down);
+        remove({4});
+        return wait();
+    }
+};
+
+TEST_F(AnnouncedContact, IsAllThatATakeoverWaitsForAndCountsFromTheLastRequest) {
+    now += 2s;
+    receive(4, {.kind = Kind::Renew, .length = contact, .contact = contact});
+    EXPECT_EQ(wait_after_down(), 900ms);
+}
+
+TEST_F(AnnouncedContact, DoesNotCoverALeaseThatWasAskedForWithoutIt) {
+    receive(4, {.kind = Kind::Renew});
+    now += 1s;
+    receive(4, {.kind = Kind::Renew, .length = 2s, .electorate = 1, .contact = contact});
+    EXPECT_EQ(wait_after_down(), grant_length - 1s);
+}
+
+TEST_F(AnnouncedContact, DoesNotCountUntilThisMemberKnowsTheLastVersionOfTheHolder) {
+    remove({4});
+    EXPECT_EQ(wait(), grant_length);
+    decree({4}, ElectorStatus::Down);
+    EXPECT_EQ(wait(), 900ms);
+}
+
+TEST_F(AnnouncedContact, DoesNotCoverAMemberWithoutAVoteThatTheHolderMayHaveRelayedFor) {
+    join({5});
+    remove({5});
+    EXPECT_EQ(wait_after_down(), grant_length);
+}
+
+TEST_F(AnnouncedContact, IsNotUndoneByTheRecordsOfAMemberThatStays) {
+    receive(3, {.kind = Kind::Records, .members = 1, .formers = {{{}, 4s}}});
+    EXPECT_EQ(wait_after_down(), 900ms);
 }
 
 TEST_F(OwnershipWithElectorate, ATakeoverNeedsOnlyAQuorumOnceTheLeasesHaveRunOut) {
@@ -624,6 +677,13 @@ TEST(OwnershipMessage, IsReadBackAndRefusedIfTruncatedOrOutOfRange) {
     EXPECT_EQ(decode(failing.encode()), failing);
     EXPECT_TRUE(failing.encode().starts_with(Message{.kind = Kind::Renew}.encode()))
         << "the flag is appended";
+    for (const Kind kind : {Kind::Renew, Kind::RelayRenew}) {
+        const Message request{.kind = kind, .electorate = 1, .contact = 1s};
+        EXPECT_EQ(decode(request.encode()), request);
+        EXPECT_TRUE(request.encode().starts_with(Message{.kind = kind}.encode() + std::string(8, '\0')))
+            << "0.15.0 must not read the version as the flag";
+        EXPECT_FALSE(decode(Message{.kind = kind, .contact = -1s}.encode()));
+    }
     const Message records{.kind = Kind::Records, .members = 7, .formers = {{{}, grant_length}}};
     EXPECT_EQ(decode(records.encode()), records);
     EXPECT_FALSE(decode(Message{}.encode()));

@@ -169,6 +169,86 @@ TEST_F(Stored, ChangesThatALaterOwnerHasFencedFailTheLeave) {
     EXPECT_THAT(leave(0), FailsWith(Errc::fenced, HasSubstr("was not saved")));
 }
 
+/// The only host stops beside two members. It waits 3 s for another host, and then ends its shards.
+class StopDuringALapse : public Stored {
+protected:
+    void SetUp() override {
+        options.count = 1;
+        add_node();
+        add_node();
+        add_host();
+        ASSERT_TRUE(settle());
+        for (const char* const key : {"a", "b"}) ASSERT_TRUE(await(send(key, with<Add>("x"), host)));
+        world[host].daemon().async_leave([this](result<void> outcome) { left = std::move(outcome); });
+        run_for(2200ms);
+        ASSERT_TRUE(scripts.stops.empty());
+    }
+    void TearDown() override {
+        EXPECT_TRUE(world.run_until([this] { return left.has_value(); }, 200s));
+    }
+    /// What on_stop adds is saved too.
+    void expect_an_orderly_stop() {
+        scripts.on_stop = [](Probe& self, StopReason) -> awaitable<void> {
+            self.state += '.';
+            co_return;
+        };
+        ASSERT_TRUE(world.run_until([this] { return left.has_value(); }));
+        EXPECT_TRUE(left.value());
+        EXPECT_EQ(stored("a"), "x.");
+        EXPECT_EQ(total("node.ownership.expiries"), 0);
+    }
+
+    static constexpr std::size_t host = 2;
+    std::optional<result<void>> left;
+};
+
+TEST_F(StopDuringALapse, IsOnlyDelayedAfterAPauseOfASecond) {
+    world[host].runtime->pause();
+    run_for(1s);
+    world[host].runtime->resume();
+    expect_an_orderly_stop();
+}
+
+TEST_F(StopDuringALapse, IsOnlyDelayedByACutOfASecond) {
+    isolate(host);
+    run_for(1s);
+    world.heal();
+    expect_an_orderly_stop();
+}
+
+TEST_F(StopDuringALapse, SavesTheStatesButRunsNoHookIfNoMemberAnswersAgain) {
+    isolate(host);
+    run_for(2s);
+    EXPECT_EQ(stored("a"), "x");
+    EXPECT_EQ(stored("b"), "x");
+    EXPECT_TRUE(scripts.stops.empty());
+}
+
+TEST_F(StopDuringALapse, SavesTheStatesAlsoIfItBeginsWhileTheEntitiesStop) {
+    scripts.on_stop = [this](Probe&, StopReason) -> awaitable<void> {
+        isolate(host);
+        world[host].runtime->spend(600ms);
+        co_return;
+    };
+    run_for(3s);
+    EXPECT_EQ(scripts.stops.size(), 1U);
+    EXPECT_EQ(stored("a"), "x");
+    EXPECT_EQ(stored("b"), "x");
+}
+
+TEST_F(Stored, WhenAllNodesStopEachSavesHoweverLongItOutlastsTheOthers) {
+    for (std::size_t node = 0; node < 3; ++node) add_host();
+    ASSERT_TRUE(settle());
+    const std::vector keys{key_on(0), key_on(1), key_on(2)};
+    for (const std::string& key : keys) ASSERT_TRUE(add(key, "x"));
+    scripts.on_stop = [](Probe& self, StopReason) -> awaitable<void> {
+        co_await self.sleep(std::chrono::seconds{self.node});
+        self.state = "stopped";
+    };
+    EXPECT_TRUE(leave_all());
+    for (const std::string& key : keys) EXPECT_EQ(stored(key), "stopped") << key;
+}
+
 TEST_F(Stored, TheLeaveOfTheLastHostFailsIfItsEntitiesCannotStopAndSave) {
     workers = 1;
     options.save_interval = 600s;

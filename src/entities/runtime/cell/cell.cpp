@@ -593,8 +593,23 @@ void Cell::end_entity() {
                         [this](const TurnOutcome&) { request(LifeEvent::StopHookEnded); });
     }
     request(LifeEvent::Deactivate);
-    run_task({.name = "stop", .needs_claim = false, .logs_exception = false}, deactivate(),
-             [this](const TurnOutcome& outcome) { on_deactivated(outcome); });
+    const bool stays = life_.shard != LifeCycle::ShardState::Closes;
+    run_task({.name = "stop", .needs_claim = false, .logs_exception = false, .needs_lease = stays},
+             deactivate(), [this](const TurnOutcome& outcome) { on_deactivated(outcome); });
+}
+
+/// After a failure the state stays unsaved, which the entity's stop or the end of the group reports.
+void Cell::save_before_stop() {
+    if (turns_ != 0 || !actor() || life_.is_discarded() || !saving().has_unsaved_state()) return;
+    run_task({.name = "stop", .needs_claim = false, .logs_exception = false, .needs_lease = false},
+             write_state(), {});
+}
+
+boost::asio::awaitable<void> Cell::write_state() {
+    std::string state = state_.encode(context());
+    state_.accept_encoding(state);
+    auto write = saving().save_at_stop(std::move(state));
+    co_await std::move(write);
 }
 
 void Cell::discard_entity() {

@@ -38,6 +38,8 @@ public:
     /// Whether a message was handled since the last call.
     bool take_use() noexcept;
     void on_shard_closing();
+    /// Writes a changed state unless a turn runs. It needs no lease, and the entity stays.
+    void save_before_stop();
     /// Passivates the entity, and runs the command before the next one starts.
     void submit(std::unique_ptr<KeyCommand> command);
 
@@ -124,6 +126,7 @@ private:
     void end_entity();
     void discard_entity();
     boost::asio::awaitable<void> call_stop_hook();
+    boost::asio::awaitable<void> write_state();
     boost::asio::awaitable<void> deactivate();
     void pass_state_to(Inheritance& next, std::string state);
     void on_deactivated(const TurnOutcome& outcome);

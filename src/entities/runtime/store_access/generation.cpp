@@ -77,8 +77,11 @@ void Generation::stop() {
 }
 
 void Generation::watch(Instant now, const Hosting& hosting, bool beats) {
-    lease_seen_at_ = hosting.has_lease() ? now : Instant::min();
-    const auto token_of = [&hosting](Shard shard) { return hosting.token(shard); };
+    const bool has_expired = hosting.has_lease_expired();
+    lease_seen_at_ = has_expired ? Instant::min() : now;
+    const auto token_of = [&](Shard shard) {
+        return has_expired ? std::nullopt : hosting.table().token(shard);
+    };
     // A host that does not beat reads the row at once, to mark it. The poller waits for its next beat.
     if (sides_.confirm_refusal(now, token_of) && !beats && !is_outranked_)
         watched_at_ = now - life_beat_interval;

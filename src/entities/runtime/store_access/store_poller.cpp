@@ -65,9 +65,8 @@ void StorePoller::tick() {
     if (!takes_part()) return sweeper_->tick(swept_, false);
 
     const Instant now = own.monotonic;
-    const bool has_lease = group_->hosting().has_lease();
     compare_clocks(own);
-    if (!has_lease || group_->core()->is_leaving())
+    if (group_->hosting().has_lease_expired() || group_->core()->is_leaving())
         duty_.resign(now);
     else if (duty_.volunteers(now))
         send(peers_, {});

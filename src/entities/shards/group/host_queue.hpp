@@ -56,7 +56,7 @@ struct HostContext {
 };
 
 /// Calls of begin and end go ahead of waiting messages. The application's actions keep their order with those
-/// calls, and otherwise alternate with messages. Messages wait while the lease has expired.
+/// calls, and otherwise alternate with messages. Messages wait while the lease is not valid.
 /// They wait in mailboxes that run on this queue's loop or strand.
 class HostQueue final : public std::enable_shared_from_this<HostQueue> {
 public:

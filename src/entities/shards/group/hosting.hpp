@@ -25,6 +25,8 @@ public:
     bool runs(std::size_t shard) const noexcept { return token(shard).has_value(); }
     std::optional<FencingToken> token(std::size_t shard) const noexcept { return context_->token(shard); }
     bool has_lease() const noexcept { return context_->has_lease(); }
+    /// Whatever discards, resigns or warns asks this, because a lapsed lease may return at once.
+    bool has_lease_expired() const noexcept { return !context_->lease || context_->lease->has_expired(); }
     const RunTable& table() const noexcept { return context_->table; }
     std::size_t entities() const;
     HostQueue& queue_of(std::size_t shard) const noexcept { return *queues_[index_of(shard)]; }

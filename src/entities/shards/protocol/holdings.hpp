@@ -22,7 +22,7 @@ struct Returned {
     enum class Kind : std::uint8_t {
         Succeeded,
         Threw,
-        NotCalled, ///< a begin() for which the lease had expired
+        NotCalled, ///< a begin() for which the lease was not valid
     };
     Kind kind{};
     std::string text{}; ///< the state from end(), or what was thrown
