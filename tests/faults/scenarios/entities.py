@@ -15,13 +15,13 @@ LOAD_SECONDS = 0.5  # of steady load before each change
 class Entities:
     """Every node hosts the entities and sends to all of them."""
 
-    def __init__(self, c, nodes, shards=100, state_bytes=0, per_second=5000, program=None):
+    def __init__(self, c, nodes, shards=100, state_bytes=0, per_second=5000, program=None, first_program=None):
         self.c = c
         self.shards = shards
         self.settings = {"shards": shards, "state_bytes": state_bytes, "per_second": per_second}
         c.make_hosts(nodes + 1)
         for host in range(nodes):
-            self.start(host, program=program)
+            self.start(host, program=first_program if host == 0 and first_program else program)
         self.settle()
         time.sleep(LOAD_SECONDS)
 

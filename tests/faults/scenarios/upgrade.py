@@ -2,6 +2,7 @@
 """Clusters with real nodes of the previous release."""
 
 import itertools
+import signal
 
 import actor_checker as rules
 import released
@@ -10,7 +11,7 @@ from bank_checker import ACCOUNTS
 from catalog import MIXED_SIZES, scenario
 from load_node import require, wait_until
 from scenarios.bank import Bank
-from scenarios.entities import Entities
+from scenarios.entities import Entities, outlive
 from scenarios.resets import reset_with_a_backlog
 from scenarios.store_outages import Tallies
 from scenarios.stored_actors import GROUPS, KEYS, StoredLists
@@ -100,6 +101,16 @@ def the_release_upgrades_and_rolls_back_with_entities(c):
 def the_release_upgrades_and_rolls_back_on_unix_sockets(c):
     c.same_host = True
     the_release_upgrades_and_rolls_back_with_entities(c)
+
+
+@scenario("plain")
+def the_last_node_of_the_release_is_waited_for_until_its_lease_expires(c):
+    """It reaches nobody, but needs no contact. One of its threads keeps calling runs()."""
+    entities = Entities(c, 3, first_program=released.load_program(c.options))
+    c.stay_healthy(6)  # no takeover is short within a lease of the last join
+    victim = c.nodes[0]
+    victim.send("block")
+    outlive(c, entities, victim, resume=lambda: victim.signal(signal.SIGUSR1))
 
 
 def replace_stored(lists, host):
