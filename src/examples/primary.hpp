@@ -15,8 +15,18 @@ public:
               muster::EventCategory::Member, [this](const muster::ClusterEvent&) { take_over_if_oldest(); },
               muster::ClusterEventBus::InitialState::Events)) {}
 
-    /// Check this for every request.
+    /// Whether this node may serve at this moment.
     bool is_active() const { return epoch_ && lease_.is_valid(); }
+    /// Await this for every request. It waits while the lease has only lapsed.
+    boost::asio::awaitable<bool> may_serve() const {
+        while (!is_active()) {
+            if (!epoch_ || lease_.has_expired()) co_return false;
+            auto pause = node_.runtime().sleep_for(std::chrono::milliseconds{5});
+            const muster::result<void> slept = co_await std::move(pause);
+            if (!slept) co_return false;
+        }
+        co_return true;
+    }
     /// Absent until this node has taken over. Each primary has a higher one than its predecessor.
     std::optional<muster::OwnershipLease::Epoch> epoch() const { return epoch_; }
 

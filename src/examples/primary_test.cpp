@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A primary that serves reads from its memory is replaced within seconds, and never serves a stale value.
 #include "primary.hpp"
+#include <boost/asio/co_spawn.hpp>
 #include <gtest/gtest.h>
 #include <iostream>
 #include <muster/sim/world.hpp>
@@ -66,6 +67,15 @@ protected:
         return std::nullopt;
     }
 
+    /// Whether the first primary serves a request that arrives now.
+    bool serves_request() {
+        std::optional<bool> may_serve;
+        boost::asio::co_spawn(world[first].node->runtime().executor(), counter(first).primary.may_serve(),
+                              [&](const std::exception_ptr&, bool outcome) { may_serve = outcome; });
+        serve_until([&] { return may_serve.has_value(); }, 10s);
+        return may_serve.value();
+    }
+
     /// Call it right after the fault.
     void expect_a_take_over_in_seconds() {
         fault_at = world.now();
@@ -118,6 +128,21 @@ TEST_P(PrimaryOfThree, ServesNoStaleReadAfterAPauseThatOutlastsTheMargin) {
     expect_removals_to_settle_after_40_seconds();
     ASSERT_TRUE(world[first].running());
     EXPECT_TRUE(serve_until([this] { return !world[first].running(); }, 120s));
+    EXPECT_EQ(stale_reads, 0);
+}
+
+TEST_P(PrimaryOfThree, ServesARequestThatHasWaitedThroughALapse) {
+    world.partition({first});
+    serve_for(700ms);
+    ASSERT_FALSE(counter(first).primary.is_active());
+    world.after(300ms, [this] { world.heal(); });
+    EXPECT_TRUE(serves_request());
+}
+
+TEST_P(PrimaryOfThree, FailsAWaitingRequestWhenItsLeaseExpires) {
+    world.partition({first});
+    serve_for(700ms);
+    EXPECT_FALSE(serves_request());
     EXPECT_EQ(stale_reads, 0);
 }
 
