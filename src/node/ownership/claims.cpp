@@ -84,7 +84,7 @@ void Claims::on_claim(const UniqueAddress& from, const Message& claim, const Vie
     if (claim.epoch <= epoch_max_ && claim.epoch != accepted.epoch)
         return out.push_back({from, {.kind = Message::Kind::ClaimRefused, .epoch = claim.epoch}});
     note_epoch(claim.epoch);
-    accepted = {claim.epoch, claim.members};
+    accepted = {claim.epoch, claim.members, claim.asks_newcomers};
     if (claim.members == 0)
         out.push_back({from, {.kind = Message::Kind::ClaimGranted, .epoch = claim.epoch}});
     else
@@ -102,7 +102,7 @@ void Claims::answer_waiting(const View& view, Ledger& ledger, Instant now, Outbo
         out.push_back({claimant,
                        {.kind = Message::Kind::ClaimGranted,
                         .epoch = claim.epoch,
-                        .formers = ledger.former_leases(view, now)}});
+                        .formers = ledger.former_leases(view, claim.asks_newcomers, now)}});
     }
 }
 
@@ -182,13 +182,16 @@ std::optional<Claims::Progress> Claims::advance(const View& view, Ledger& ledger
         round_->repeat_at = now.monotonic + claim_back_off.after(round_->sends++);
         round_->members = needs_records ? view.digest() : 0;
         for (const UniqueAddress& node : round_->missing)
-            out.push_back(
-                {node, {.kind = Message::Kind::Claim, .epoch = round_->epoch, .members = round_->members}});
+            out.push_back({node,
+                           {.kind = Message::Kind::Claim,
+                            .epoch = round_->epoch,
+                            .members = round_->members,
+                            .asks_newcomers = true}});
         return std::nullopt;
     }
     refusals_ = 0;
     Progress progress{.call = call->id};
-    if (needs_records) round_->add(ledger.former_leases(view, now.monotonic));
+    if (needs_records) round_->add(ledger.former_leases(view, true, now.monotonic));
     for (const auto& [node, former] : round_->formers)
         progress.remaining = std::max(progress.remaining, former.remaining);
     if (progress.remaining > Duration{}) {

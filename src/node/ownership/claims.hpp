@@ -69,6 +69,7 @@ private:
     struct Accepted {
         std::uint64_t epoch = 0;
         std::uint64_t members = 0; ///< not 0: the answer waits for this digest
+        bool asks_newcomers = false;
     };
     void start_round(const Call& call, std::uint64_t spread, const View& view, WallTime now);
     void recheck_margins(const View& view);

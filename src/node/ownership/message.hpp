@@ -44,6 +44,7 @@ struct Message {
     /// Grant: the lowest version of the electorate for which it counts. With `contact`: the sender's version.
     std::uint64_t electorate = 0;
     Duration contact{}; ///< Renew and RelayRenew: the sender's contact time, or 0 if it announces none
+    bool asks_newcomers = false; ///< Claim: the sender also asks the members that join during its round
 
     bool operator==(const Message&) const = default;
     bool is_grant() const noexcept { return kind == Kind::Grant || kind == Kind::RelayGrant; }

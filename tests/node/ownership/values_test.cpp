@@ -98,8 +98,10 @@ protected:
     }
     /// The wait that this member imposes on a successor.
     Duration wait(std::size_t successor = 1) {
-        const Outbox answers =
-            receive(successor, {.kind = Kind::Claim, .epoch = ++epoch_, .members = protocol.view().digest()});
+        const Outbox answers = receive(successor, {.kind = Kind::Claim,
+                                                   .epoch = ++epoch_,
+                                                   .members = protocol.view().digest(),
+                                                   .asks_newcomers = asks_newcomers});
         Duration longest{};
         for (const FormerLease& former : answers.at(0).message.formers)
             longest = std::max(longest, former.remaining);
@@ -108,6 +110,7 @@ protected:
 
     Instant now{};
     bool converges = true;
+    bool asks_newcomers = true; ///< the successor in wait()
     Reachability accusations;
     std::vector<std::size_t> elders; ///< older than member 0
     Protocol protocol;
@@ -277,6 +280,11 @@ TEST_F(AnnouncedContact, DoesNotCountUntilThisMemberKnowsTheLastVersionOfTheHold
 TEST_F(AnnouncedContact, DoesNotCoverAMemberWithoutAVoteThatTheHolderMayHaveRelayedFor) {
     join({5});
     remove({5});
+    EXPECT_EQ(wait_after_down(), grant_length);
+}
+
+TEST_F(AnnouncedContact, DoesNotCountForASuccessorOfThePreviousRelease) {
+    asks_newcomers = false;
     EXPECT_EQ(wait_after_down(), grant_length);
 }
 
@@ -684,6 +692,8 @@ TEST(OwnershipMessage, IsReadBackAndRefusedIfTruncatedOrOutOfRange) {
             << "0.15.0 must not read the version as the flag";
         EXPECT_FALSE(decode(Message{.kind = kind, .contact = -1s}.encode()));
     }
+    const Message claim{.kind = Kind::Claim, .asks_newcomers = true};
+    EXPECT_EQ(decode(claim.encode()), claim);
     const Message records{.kind = Kind::Records, .members = 7, .formers = {{{}, grant_length}}};
     EXPECT_EQ(decode(records.encode()), records);
     EXPECT_FALSE(decode(Message{}.encode()));
