@@ -288,6 +288,21 @@ TEST_F(AnnouncedContact, DoesNotCountForASuccessorOfThePreviousRelease) {
     EXPECT_EQ(wait_after_down(), grant_length);
 }
 
+TEST_F(AnnouncedContact, DoesNotCountForAHolderThatSomeMemberMayTakeForAJoiner) {
+    std::uint64_t version = 1;
+    for (const std::size_t holder : {5, 6}) {
+        converges = holder == 6;
+        join({holder});
+        decree({holder}, ElectorStatus::Voting);
+        now += 1h;
+        receive(holder, {.kind = Kind::Renew, .electorate = version + 1, .contact = contact});
+        decree({holder}, ElectorStatus::Down);
+        remove({holder});
+        EXPECT_EQ(wait(), converges ? Duration{900ms} : grant_length);
+        version += 2;
+    }
+}
+
 TEST_F(AnnouncedContact, IsNotUndoneByTheRecordsOfAMemberThatStays) {
     receive(3, {.kind = Kind::Records, .members = 1, .formers = {{{}, 4s}}});
     EXPECT_EQ(wait_after_down(), 900ms);
