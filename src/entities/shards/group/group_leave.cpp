@@ -227,8 +227,7 @@ void ShardGroup::Impl::finish() {
     else if (is_unconfirmed && owes_messages)
         report_loss({Errc::timed_out, subject,
                      "an owner has not confirmed this node's last messages, which may be lost"});
-    const bool is_stuck =
-        core_ && (!core_->has_ended() || (hosting_->waits_for_lease() && hosting_->has_lease_expired()));
+    const bool is_stuck = core_ && (!core_->has_ended() || hosting_->waits_for_lease());
     if (owes_messages && is_stuck && hosting_->has_waiting_messages())
         report_loss(
             {Errc::timed_out, subject, "received messages were not handled in time, and are dropped"});
