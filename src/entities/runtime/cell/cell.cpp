@@ -606,6 +606,9 @@ void Cell::save_before_stop() {
 }
 
 boost::asio::awaitable<void> Cell::write_state() {
+    // on_stop may have run, and its change has not been checked yet.
+    if (const auto kept = state_.is_refused() ? result<void>{} : check_change(); !kept)
+        context().report(Trouble::TurnFailed, key(), "on_stop", kept.error());
     std::string state = state_.encode(context());
     state_.accept_encoding(state);
     auto write = saving().save_at_stop(std::move(state));
