@@ -98,8 +98,10 @@ protected:
     }
     /// The wait that this member imposes on a successor.
     Duration wait(std::size_t successor = 1) {
-        const Outbox answers =
-            receive(successor, {.kind = Kind::Claim, .epoch = ++epoch_, .members = protocol.view().digest()});
+        const Outbox answers = receive(successor, {.kind = Kind::Claim,
+                                                   .epoch = ++epoch_,
+                                                   .members = protocol.view().digest(),
+                                                   .asks_newcomers = asks_newcomers});
         Duration longest{};
         for (const FormerLease& former : answers.at(0).message.formers)
             longest = std::max(longest, former.remaining);
@@ -108,6 +110,7 @@ protected:
 
     Instant now{};
     bool converges = true;
+    bool asks_newcomers = true; ///< the successor in wait()
     Reachability accusations;
     std::vector<std::size_t> elders; ///< older than member 0
     Protocol protocol;
@@ -278,6 +281,26 @@ TEST_F(AnnouncedContact, DoesNotCoverAMemberWithoutAVoteThatTheHolderMayHaveRela
     join({5});
     remove({5});
     EXPECT_EQ(wait_after_down(), grant_length);
+}
+
+TEST_F(AnnouncedContact, DoesNotCountForASuccessorOfThePreviousRelease) {
+    asks_newcomers = false;
+    EXPECT_EQ(wait_after_down(), grant_length);
+}
+
+TEST_F(AnnouncedContact, DoesNotCountForAHolderThatSomeMemberMayTakeForAJoiner) {
+    std::uint64_t version = 1;
+    for (const std::size_t holder : {5, 6}) {
+        converges = holder == 6;
+        join({holder});
+        decree({holder}, ElectorStatus::Voting);
+        now += 1h;
+        receive(holder, {.kind = Kind::Renew, .electorate = version + 1, .contact = contact});
+        decree({holder}, ElectorStatus::Down);
+        remove({holder});
+        EXPECT_EQ(wait(), converges ? Duration{900ms} : grant_length);
+        version += 2;
+    }
 }
 
 TEST_F(AnnouncedContact, IsNotUndoneByTheRecordsOfAMemberThatStays) {
@@ -684,6 +707,8 @@ TEST(OwnershipMessage, IsReadBackAndRefusedIfTruncatedOrOutOfRange) {
             << "0.15.0 must not read the version as the flag";
         EXPECT_FALSE(decode(Message{.kind = kind, .contact = -1s}.encode()));
     }
+    const Message claim{.kind = Kind::Claim, .asks_newcomers = true};
+    EXPECT_EQ(decode(claim.encode()), claim);
     const Message records{.kind = Kind::Records, .members = 7, .formers = {{{}, grant_length}}};
     EXPECT_EQ(decode(records.encode()), records);
     EXPECT_FALSE(decode(Message{}.encode()));
