@@ -20,7 +20,7 @@ public:
                                         .end = [this] { return std::to_string(steps_); }})
                   .value()) {}
 
-    /// Whether the work is this node's at present.
+    /// Whether the work is this node's at present. It is also false while the node's lease has lapsed.
     bool works() const noexcept { return singleton_.runs(); }
     /// The work: here it only counts its steps.
     void work() { steps_ += works() ? 1 : 0; }
