@@ -348,7 +348,7 @@ constexpr LogRow node_log_codes[] = {
     {{"node.ownership.expired"},
      "warning",
      "this node stalled or reaches no quorum; its shards are suspended"},
-    {{"node.ownership.renewed"}, "info", "the ownership lease is valid again"},
+    {{"node.ownership.renewed"}, "info", "the ownership lease was renewed after it had expired"},
     {{"node.ownership.takeover_waits"}, "info", "a removed member may hold its lease for `remaining_ms`"},
 };
 
