@@ -175,5 +175,26 @@ TEST_P(TroubledLeave, LogsItsLossIfAPhaseEndsTheShutdown) {
 
 INSTANTIATE_TEST_SUITE_P(LocalSender, TroubledLeave, testing::Bool(), testing::PrintToStringParamName{});
 
+using LeaveDuringALapse = GroupedNodes;
+
+TEST_F(LeaveDuringALapse, ReportsTheMessagesThatStillWaitWhenTheProcessExits) {
+    ASSERT_NO_FATAL_FAILURE(form(3, 1));
+    world.cut({world.hosts[0]}, {world.hosts[1], world.hosts[2]});
+    run_for(600ms);
+    EXPECT_EQ(groups.at(0).tell(0, "", text("waits")), TellResult::Queued);
+    start_leave(0);
+    run_for(100ms);
+    const NodeInternals node{world[0].daemon()};
+    node.post([&node] { node.announce_exit(); });
+    run_for(1ms);
+
+    EXPECT_EQ(metric(0, "node.ownership.interruptions"), 1);
+    EXPECT_EQ(metric(0, "node.ownership.expiries"), 0);
+    EXPECT_EQ(handled, 0U);
+    std::string lines;
+    for (const LogRecord& record : world[0].log->records()) lines += record.to_line();
+    EXPECT_THAT(lines, HasSubstr("received messages were not handled"));
+}
+
 } // namespace
 } // namespace muster::test

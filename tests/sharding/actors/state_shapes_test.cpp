@@ -193,6 +193,39 @@ TEST_F(StateShapes, ARefusedSaveCostsNoEarlierChangeAtTheNextStop) {
     EXPECT_EQ(get(start<Wallet<Appended>>()).value(), "500 ada ada");
 }
 
+TEST_F(StateShapes, ASaveDuringALapseLeavesOutAChangeByOnStopThatWouldLoseThem) {
+    struct Stalling : Actor<Stalling, Add> {
+        explicit Stalling(std::function<void()> function) : stall(std::move(function)) {}
+        std::string on(const Add& add) { return state.set(add.text), passivate(), state.text(); }
+        void on_stop(StopReason /*reason*/) { state.set("count"), stall(); }
+        First state;
+        std::function<void()> stall;
+    };
+    tolerate_failures_for(20s); // the lease then outlasts the stall, and the wait of 3 s for another host
+    const auto newer = deploy<Wallet<Appended>>();
+    ASSERT_TRUE(set(newer, "ada"));
+    const std::function<void()> stall = [this] {
+        isolate(1);
+        world[1].runtime->spend(600ms);
+    };
+    const auto older = Actors<Stalling>::start(world[add_node()].daemon(), options, stall).value();
+    run_for(1s);
+    ASSERT_TRUE(leave(0));
+    add_node();
+    add_node();
+    run_for(1s);
+
+    ASSERT_TRUE(set(older, "500"));
+    run_for(10ms);
+    world[1].daemon().leave();
+    run_for(3800ms);
+    EXPECT_EQ(world[1].runtime->metrics().value("node.ownership.interruptions"), 1);
+    EXPECT_EQ(world[1].log->count("node.ownership.expired"), 0U);
+    EXPECT_EQ(world[1].log->count("sharding.turn.failed"), 1U);
+    for (const std::size_t node : {1U, 2U, 3U}) crash(node);
+    EXPECT_EQ(get(start<Wallet<Appended>>()).value(), "500 ada ada");
+}
+
 /// A payment whose `options` are an empty struct in the older build.
 template <class Options>
 struct Payment {
