@@ -16,6 +16,11 @@ constexpr Duration waiver_length = lease_length;
 
 } // namespace
 
+void Contact::waive_for_good(Instant now) noexcept {
+    waived_at_ = std::min(waived_at_, now);
+    waived_until_ = Instant::max();
+}
+
 void Contact::on_electorate(const View& view, Instant now) {
     const bool is_needed = length_ != Duration{} && view.needs_contact(view.electorate(), view.self());
     // No takeover shortens its wait for a lease from a version that needed no contact.
@@ -43,9 +48,9 @@ void Contact::on_grant(const UniqueAddress& from, Instant asked_at, Duration len
 void Contact::note_round_trip(Duration round_trip, Instant now) noexcept {
     round_trip_ = round_trip;
     if (round_trip > renewal_age()) {
-        slow_at_ = now;
+        waived_until_ = std::max(waived_until_, now + waiver_length);
         waived_at_ = std::min(waived_at_, now);
-    } else if (now >= slow_at_ + waiver_length) {
+    } else if (now >= waived_until_) {
         waived_at_ = Instant::max();
     }
 }

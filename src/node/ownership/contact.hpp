@@ -5,7 +5,8 @@
 /// A lease is valid only while some elector has granted a request of the last *contact time*. Otherwise it
 /// has *lapsed*. The holder announces that time in its requests, so a takeover, which asks every elector,
 /// need not wait for the whole lease. A holder whose grants are slow *waives* the rule: it announces no time,
-/// and is waited for in full. So an overload adds no messages, and slow links stop no work.
+/// and is waited for in full. So an overload adds no messages, and slow links stop no work. A node that
+/// stops waives it too, because the other members may stop first.
 #include "message.hpp"
 #include "view.hpp"
 
@@ -19,6 +20,8 @@ public:
 
     /// The members to ask first, because their connections are open.
     void set_neighbours(const std::vector<UniqueAddress>& neighbours) { neighbours_ = neighbours; }
+    /// It counts for the requests after `now`.
+    void waive_for_good(Instant now) noexcept;
     /// `view` has a new version of the electorate.
     void on_electorate(const View& view, Instant now);
     /// For a grant of any kind, once `lease_until` includes it.
@@ -46,8 +49,8 @@ private:
     Instant until_ = Instant::min();
     Instant answered_ = Instant::min(); ///< the time of the latest request that was granted
     Duration round_trip_{};             ///< of the first grant for that request
-    Instant slow_at_ = Instant::min();  ///< when such a grant was last too slow
     Instant waived_at_ = Instant::max();
+    Instant waived_until_ = Instant::min(); ///< the first prompt grant after it ends the waiver
     Instant retry_at_ = Instant::min();
     std::vector<UniqueAddress> neighbours_;
     std::optional<UniqueAddress> last_answerer_;

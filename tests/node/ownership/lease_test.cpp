@@ -196,6 +196,21 @@ TEST(OwnershipLease, LapsesSoonAfterACutAndWarnsOnlyWhenItExpires) {
     EXPECT_EQ(cluster.world[2].log->count("node.ownership.expired"), 1U);
 }
 
+TEST(OwnershipLease, NeedsNoContactOnceItsNodeStopsAndIsThenWaitedForInFull) {
+    LeaseCluster cluster{3};
+    cluster.hold_all();
+    ClusterDaemonHandle& stopping = cluster.world[2].daemon();
+    stopping.add_shutdown_task(ShutdownPhase::BeforeServiceUnbind, "slow", [](UniqueFunction<void()>) {});
+    const Instant began = cluster.world.now();
+    stopping.leave();
+    cluster.run_for(10ms);
+    cluster.world.partition({2});
+    EXPECT_TRUE(cluster.stay_valid({2}, 3s));
+    ASSERT_TRUE(cluster.run_until_removed(0, 2));
+    cluster.take_over(0);
+    EXPECT_GT(cluster.world.now() - began, 4s);
+}
+
 TEST(OwnershipLease, NeedsNoContactWithoutAnElectorate) {
     LeaseCluster cluster{3, [](std::size_t, RemoteAdapterConfig& config) { config.daemon.sbr.reset(); }};
     cluster.hold_all();

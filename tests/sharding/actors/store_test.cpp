@@ -169,71 +169,135 @@ TEST_F(Stored, ChangesThatALaterOwnerHasFencedFailTheLeave) {
     EXPECT_THAT(leave(0), FailsWith(Errc::fenced, HasSubstr("was not saved")));
 }
 
-/// The only host stops beside two members. It waits 3 s for another host, and then ends its shards.
-class StopDuringALapse : public Stored {
+/// Two members have stopped their groups, so the only host waits for no successor when it stops.
+class LastHost : public Stored {
 protected:
     void SetUp() override {
         options.count = 1;
-        add_node();
-        add_node();
+        add_proxy();
+        add_proxy();
         add_host();
         ASSERT_TRUE(settle());
         for (const char* const key : {"a", "b"}) ASSERT_TRUE(await(send(key, with<Add>("x"), host)));
-        world[host].daemon().async_leave([this](result<void> outcome) { left = std::move(outcome); });
-        run_for(2200ms);
-        ASSERT_TRUE(scripts.stops.empty());
-    }
-    void TearDown() override {
-        EXPECT_TRUE(world.run_until([this] { return left.has_value(); }, 200s));
-    }
-    /// What on_stop adds is saved too.
-    void expect_an_orderly_stop() {
+        for (const std::size_t peer : peers) types.erase(peer);
+        run_for(1s);
         scripts.on_stop = [](Probe& self, StopReason) -> awaitable<void> {
             self.state += '.';
             co_return;
         };
-        ASSERT_TRUE(world.run_until([this] { return left.has_value(); }));
-        EXPECT_TRUE(left.value());
-        EXPECT_EQ(stored("a"), "x.");
-        EXPECT_EQ(total("node.ownership.expiries"), 0);
+    }
+    void TearDown() override { EXPECT_TRUE(run_until_left()); }
+    void begin_stop() {
+        world[host].daemon().async_leave([this](result<void> outcome) { left = std::move(outcome); });
+    }
+    bool run_until_left() {
+        return world.run_until([this] { return left.has_value(); }, 200s);
+    }
+    /// Those of the host, by a lapse or an expiry.
+    std::int64_t interruptions() {
+        return world[host].runtime->metrics().value("node.ownership.interruptions");
     }
 
+    static constexpr std::array<std::size_t, 2> peers{0, 1};
     static constexpr std::size_t host = 2;
     std::optional<result<void>> left;
 };
 
+/// The host is the slow one: a turn of two seconds runs, and a message waits behind it.
+class StopOfAllNodes : public LastHost {
+protected:
+    void SetUp() override {
+        ASSERT_NO_FATAL_FAILURE(LastHost::SetUp());
+        define_nap(2s);
+        send("a", with<Do>("nap"), host);
+        send("a", with<Add>("y"), host);
+        run_for(10ms);
+    }
+    void expect_that_nothing_is_lost() {
+        run_for(2500ms);
+        EXPECT_EQ(stored("a"), "x()y.");
+        EXPECT_EQ(stored("b"), "x.");
+        EXPECT_EQ(interruptions(), 0);
+    }
+};
+
+TEST_F(StopOfAllNodes, LosesNothingIfTheOthersEndWithoutALeaveRightAfterTheHostHasBegun) {
+    begin_stop();
+    run_for(10ms);
+    for (const std::size_t peer : peers) world[peer].destroy_adapter();
+    expect_that_nothing_is_lost();
+}
+
+TEST_F(StopOfAllNodes, LosesNothingIfAllLeaveAtOnce) {
+    for (const std::size_t peer : peers) world[peer].daemon().leave();
+    begin_stop();
+    expect_that_nothing_is_lost();
+}
+
+TEST_F(StopOfAllNodes, LosesNothingIfTheOthersLeaveASecondEarlier) {
+    for (const std::size_t peer : peers) world[peer].daemon().leave();
+    run_for(1s);
+    begin_stop();
+    expect_that_nothing_is_lost();
+}
+
+/// The host has lost contact before its stop, so nobody has granted it the whole lease.
+class StopDuringALapse : public LastHost {
+protected:
+    void begin_stop_in_a_cut() {
+        isolate(host);
+        run_for(600ms);
+        EXPECT_EQ(interruptions(), 1);
+        begin_stop();
+    }
+    void expect_only_a_lapse() {
+        EXPECT_EQ(interruptions(), 1);
+        EXPECT_EQ(total("node.ownership.expiries"), 0);
+    }
+    void expect_an_orderly_stop() {
+        ASSERT_TRUE(run_until_left());
+        EXPECT_TRUE(left.value());
+        EXPECT_EQ(stored("a"), "x.");
+        expect_only_a_lapse();
+    }
+};
+
 TEST_F(StopDuringALapse, IsOnlyDelayedAfterAPauseOfASecond) {
     world[host].runtime->pause();
+    begin_stop();
     run_for(1s);
     world[host].runtime->resume();
     expect_an_orderly_stop();
 }
 
 TEST_F(StopDuringALapse, IsOnlyDelayedByACutOfASecond) {
-    isolate(host);
-    run_for(1s);
+    begin_stop_in_a_cut();
+    run_for(400ms);
     world.heal();
     expect_an_orderly_stop();
 }
 
 TEST_F(StopDuringALapse, SavesTheStatesButRunsNoHookIfNoMemberAnswersAgain) {
-    isolate(host);
-    run_for(2s);
+    begin_stop_in_a_cut();
+    run_for(1s);
     EXPECT_EQ(stored("a"), "x");
     EXPECT_EQ(stored("b"), "x");
     EXPECT_TRUE(scripts.stops.empty());
+    expect_only_a_lapse();
 }
 
 TEST_F(StopDuringALapse, SavesTheStatesAlsoIfItBeginsWhileTheEntitiesStop) {
     scripts.on_stop = [this](Probe&, StopReason) -> awaitable<void> {
-        isolate(host);
         world[host].runtime->spend(600ms);
         co_return;
     };
-    run_for(3s);
+    isolate(host);
+    begin_stop();
+    run_for(2s);
     EXPECT_EQ(scripts.stops.size(), 1U);
     EXPECT_EQ(stored("a"), "x");
     EXPECT_EQ(stored("b"), "x");
+    expect_only_a_lapse();
 }
 
 TEST_F(Stored, WhenAllNodesStopEachSavesHoweverLongItOutlastsTheOthers) {
