@@ -148,8 +148,9 @@ TEST(EagerGossipSubject, ABurstOfChangesKeepsTheLongerIntervalOfALaggingNode) {
     EagerOf node(d);
     for (const int due : {850, 950})
         node.health.on_timer(at(milliseconds{due}).monotonic, at(milliseconds{due + 50}).monotonic, node.out);
+    // The punctual timer of the fifth change ends the lag.
     EXPECT_EQ(waits_of_changes(node, seconds{1}, ChangeKind::Members),
-              (std::vector<std::int64_t>{0, 0, 0, 0, 105, 105}));
+              (std::vector<std::int64_t>{0, 0, 0, 0, 105, 5}));
 }
 
 TEST(EagerGossipSubject, RecordsMergedVersionsAndALateNodeKeepTheInterval) {
