@@ -334,9 +334,22 @@ TEST(OwnershipLease, StaysValidWhileEveryOtherMemberIsReplaced) {
     EXPECT_TRUE(cluster.stay_valid({2}, 6s));
 }
 
+/// A downed member is removed once it is unreachable. By default its contact has ended by then, but this
+/// preset detects a failure well within its contact time of 500 ms.
+void with_preset_local(std::size_t /*node*/, RemoteAdapterConfig& config) {
+    config.daemon.cluster.failure_detector = FailureDetectorSettings::local();
+}
+
+void with_preset_wan(std::size_t /*node*/, RemoteAdapterConfig& config) {
+    config.daemon.cluster.failure_detector = FailureDetectorSettings::wan();
+}
+
+/// A member records 9/8 of the contact time, and the takeover then needs one more round.
+constexpr Duration longest_wait(Duration contact_time) { return contact_time * 9 / 8 + 10ms; }
+
 TEST(Takeover, WaitsOutTheLastGrantAfterAnOperatorsDown) {
     for (const std::size_t victim : {0, 2}) { // a relay, and a node that uses one
-        LeaseCluster cluster{3};
+        LeaseCluster cluster{3, with_preset_local};
         for (std::size_t node = 0; node < 3; ++node)
             cluster.world.set_clock(node, {.drift_ppb = node == victim ? -50'000'000 : 50'000'000});
         cluster.hold_all();
@@ -344,7 +357,7 @@ TEST(Takeover, WaitsOutTheLastGrantAfterAnOperatorsDown) {
         cluster.world[1].daemon().down(cluster.world[victim].address);
         ASSERT_TRUE(cluster.run_until_removed(1, victim));
         ASSERT_TRUE(cluster.are_valid({victim})) << "or this tests nothing";
-        EXPECT_LT(cluster.take_over(1), 5700ms);
+        EXPECT_LT(cluster.take_over(1), longest_wait(500ms));
         EXPECT_GT(cluster.world[1].log->count("node.ownership.takeover_waits"), 0U);
         cluster.run_for(5s);
     }
@@ -380,28 +393,34 @@ Duration time_to_replace(LeaseCluster& cluster, const Nodes& victims) {
 
 TEST(Takeover, WaitsOnlyForTheContactTimeOfOneVictim) {
     for (const std::size_t victim : {0, 4}) { // a relay, and a node that uses one
-        LeaseCluster cluster{5};
+        LeaseCluster cluster{5, with_preset_local};
         cluster.hold_all();
-        EXPECT_LT(time_to_replace(cluster, {victim}), 610ms);
+        EXPECT_LT(time_to_replace(cluster, {victim}), longest_wait(500ms));
     }
 }
 
 TEST(Takeover, WaitsInFullForTwoVictimsThatGiveEachOtherContact) {
     LeaseCluster cluster{5};
+    for (std::size_t node = 0; node < 5; ++node)
+        cluster.world.set_clock(node, {.drift_ppb = node >= 3 ? -50'000'000 : 50'000'000});
     cluster.hold_all();
     EXPECT_GT(time_to_replace(cluster, {3, 4}), 3s);
 }
 
 TEST(Takeover, WaitsForTheLongerContactTimeOfThePresetWan) {
-    LeaseCluster cluster{3, [](std::size_t, RemoteAdapterConfig& config) {
-                             config.daemon.cluster.failure_detector = FailureDetectorSettings::wan();
-                         }};
+    LeaseCluster cluster{3, with_preset_wan};
+    cluster.hold_all();
+    const Duration took = time_to_replace(cluster, {2});
+    EXPECT_GT(took, 3s);
+    EXPECT_LT(took, longest_wait(3750ms));
+    EXPECT_GT(cluster.world[1].log->count("node.ownership.takeover_waits"), 0U);
+}
+
+TEST(OwnershipLease, DoesNotLapseInAPauseThatThePresetWanAccepts) {
+    LeaseCluster cluster{3, with_preset_wan};
     cluster.hold_all();
     cluster.world.pause(2, 2s);
     EXPECT_TRUE(cluster.stay_valid({2}, 9s));
-    const Duration took = time_to_replace(cluster, {2});
-    EXPECT_GT(took, 3s);
-    EXPECT_LT(took, 4250ms);
 }
 
 TEST(Takeover, DoesNotWaitForAMemberThatLeftGracefully) {
