@@ -50,14 +50,16 @@ TEST_F(HostInACrashLoop, DelaysItsShardsByTwoLeasesAtMost) {
 }
 
 TEST_F(HostInACrashLoop, AtANewAddressDoesNotDelayTheShardsOfItsPredecessor) {
-    form(5);
+    form(6);
     world->run_for(10s);
-    crash_behind_proxy(*world, 4);
+    // After a single failure, the takeover would be complete at the removal.
+    for (const std::size_t host : {4, 5}) crash_behind_proxy(*world, host);
     world->run_for(1s);
     const std::size_t successor = join();
     ASSERT_TRUE(world->run_until([&] { return !(*world)[0].snapshot().find((*world)[4].address); }, 5s));
     world->run_for(200ms);
-    ASSERT_LT(shards_on_hosts_before(4), options.count) << "the takeover is under way";
+    ASSERT_LT(shards_on_hosts_before(4) + shards_on(successor).size(), options.count)
+        << "the takeover is under way";
 
     crash_behind_proxy(*world, successor);
     world->run_for(2500ms);
