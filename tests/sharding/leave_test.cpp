@@ -175,25 +175,53 @@ TEST_P(TroubledLeave, LogsItsLossIfAPhaseEndsTheShutdown) {
 
 INSTANTIATE_TEST_SUITE_P(LocalSender, TroubledLeave, testing::Bool(), testing::PrintToStringParamName{});
 
-using LeaveDuringALapse = GroupedNodes;
+/// The only host has lost contact with both other electors. A member without a vote still reaches it.
+class LeaveDuringALapse : public GroupedNodes {
+protected:
+    static constexpr std::size_t host = 0;
+    static constexpr std::size_t client = 3;
+
+    void SetUp() override {
+        for (std::size_t node = 0; node <= client; ++node) world.add_host();
+        for (std::size_t node = 0; node <= client; ++node) {
+            RemoteAdapterConfig config = world.config(node);
+            config.daemon.cluster.voting = node != client;
+            world.start(node, std::move(config));
+        }
+        ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
+        start(host);
+        start_proxy(client);
+        ASSERT_TRUE(settle());
+        world.cut({world.hosts[host]}, {world.hosts[1], world.hosts[2]});
+        run_for(600ms);
+    }
+    /// The host begins to leave while a message of `sender` waits, and exits. Returns the losses that it
+    /// logs.
+    std::string exit_with_message_of(std::size_t sender) {
+        EXPECT_EQ(groups.at(sender).tell(0, "", text("waits")), TellResult::Queued);
+        run_for(10ms);
+        start_leave(host);
+        run_for(100ms);
+        const NodeInternals node{world[host].daemon()};
+        node.post([&node] { node.announce_exit(); });
+        run_for(1ms);
+
+        EXPECT_EQ(metric(host, "node.ownership.interruptions"), 1);
+        EXPECT_EQ(metric(host, "node.ownership.expiries"), 0);
+        EXPECT_EQ(handled, 0U);
+        std::string lines;
+        for (const LogRecord& record : world[host].log->records())
+            if (record.code == "sharding.leave.incomplete") lines += record.to_line() + '\n';
+        return lines;
+    }
+};
 
 TEST_F(LeaveDuringALapse, ReportsTheMessagesThatStillWaitWhenTheProcessExits) {
-    ASSERT_NO_FATAL_FAILURE(form(3, 1));
-    world.cut({world.hosts[0]}, {world.hosts[1], world.hosts[2]});
-    run_for(600ms);
-    EXPECT_EQ(groups.at(0).tell(0, "", text("waits")), TellResult::Queued);
-    start_leave(0);
-    run_for(100ms);
-    const NodeInternals node{world[0].daemon()};
-    node.post([&node] { node.announce_exit(); });
-    run_for(1ms);
+    EXPECT_THAT(exit_with_message_of(client), HasSubstr("received messages were not handled"));
+}
 
-    EXPECT_EQ(metric(0, "node.ownership.interruptions"), 1);
-    EXPECT_EQ(metric(0, "node.ownership.expiries"), 0);
-    EXPECT_EQ(handled, 0U);
-    std::string lines;
-    for (const LogRecord& record : world[0].log->records()) lines += record.to_line();
-    EXPECT_THAT(lines, HasSubstr("received messages were not handled"));
+TEST_F(LeaveDuringALapse, ReportsTheMessagesToItsOwnShardsAsUnconfirmed) {
+    EXPECT_THAT(exit_with_message_of(host), HasSubstr("has not confirmed this node's last messages"));
 }
 
 } // namespace
