@@ -152,7 +152,12 @@ TEST_F(Churn, AMonitorWithdrawsOneAccusationAtOnceAndTheOthersTogetherAtTheEndOf
     };
     world.heal();
     world.run_for(milliseconds{1800});
-    const std::vector<UniqueAddress> before = accused();
+    // The monitor goes on to accuse the members that replace its neighbours, and each record opens a window.
+    std::vector<UniqueAddress> before;
+    while (before != accused()) {
+        before = accused();
+        world.run_for(milliseconds{101});
+    }
     ASSERT_GE(before.size(), 8U);
     for (const UniqueAddress& peer : before) {
         ASSERT_TRUE(last_beats.contains(peer));
