@@ -65,7 +65,7 @@ constexpr MetricRow transport_metrics[] = {
      Kind::Counter,
      "such names that were not looked up, because 4 096 were waiting"},
     {{"transport.resolves.failed"}, Kind::Counter, "peers whose name did not resolve"},
-    {{"transport.probes.too_many"}, Kind::Counter, "probes of suspects skipped at the concurrency limit"},
+    {{"transport.probes.too_many"}, Kind::Counter, "probes of members skipped at the concurrency limit"},
 
     // Handshakes and TLS
     {{"transport.handshakes.done", "transport.handshakes.timed_out"},
