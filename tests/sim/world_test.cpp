@@ -418,7 +418,7 @@ TEST(World, AnotherSeedGivesAnotherRun) { EXPECT_NE(eventful(1), eventful(2)); }
 TEST(World, TheRunIsTheSameOnEveryCompiler) {
     // The hash covers every byte that was sent, so it changes with the protocol and with the encoding. Take
     // the new value then, once a debug build by g++ and a release build by clang agree on it.
-    EXPECT_EQ(eventful(1), 7979595862529700224u);
+    EXPECT_EQ(eventful(1), 1420143254584181454u);
 }
 
 } // namespace
