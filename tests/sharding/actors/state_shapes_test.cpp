@@ -208,20 +208,21 @@ TEST_F(StateShapes, ASaveDuringALapseLeavesOutAChangeByOnStopThatWouldLoseThem) 
         isolate(1);
         world[1].runtime->spend(600ms);
     };
-    const auto older = Actors<Stalling>::start(world[add_node()].daemon(), options, stall).value();
+    std::optional older = Actors<Stalling>::start(world[add_node()].daemon(), options, stall).value();
     run_for(1s);
     ASSERT_TRUE(leave(0));
     add_node();
     add_node();
     run_for(1s);
 
-    ASSERT_TRUE(set(older, "500"));
+    ASSERT_TRUE(set(*older, "500"));
     run_for(10ms);
     world[1].daemon().leave();
     run_for(3800ms);
     EXPECT_EQ(world[1].runtime->metrics().value("node.ownership.interruptions"), 1);
     EXPECT_EQ(world[1].log->count("node.ownership.expired"), 0U);
     EXPECT_EQ(world[1].log->count("sharding.turn.failed"), 1U);
+    older.reset(); // its node must outlive it
     for (const std::size_t node : {1U, 2U, 3U}) crash(node);
     EXPECT_EQ(get(start<Wallet<Appended>>()).value(), "500 ada ada");
 }
