@@ -88,7 +88,7 @@ protected:
 
         Duration longest{};
         for (giver().daemon().leave(); !is_nearly_complete(); has_arrived = false) {
-            EXPECT_FALSE(lease.has_expired());
+            EXPECT_TRUE(lease.is_valid());
             EXPECT_EQ(giver_metric("node.ownership.messages.dropped"), 0);
             EXPECT_EQ(giver_metric("sharding.offers.aborted"), 0);
             EXPECT_EQ(giver().daemon().tell(heir().address, probe), TellResult::Queued);
