@@ -16,7 +16,7 @@ RETIRED_SETTINGS = {'defaults', 'pace-bursts', 'classic', 'no-eager-gossip', 'ea
 RETIRED_SCENARIO_KEYS = {'defaults', 'pace_bursts', 'previous_release_permille',
                          'defaults_mixed', 'fair_queues', 'fair_queues_mixed', 'bounded_backlogs',
                          'bounded_backlogs_mixed', 'withdraw_on_broken_link', 'withdraw_on_broken_link_mixed'}
-RETIRED_SETTINGS |= {'fast-failover', 'indirectly-connected'}
+RETIRED_SETTINGS |= {'fast-failover', 'indirectly-connected', 'fast-monitors'}
 RETIRED_SCENARIO_KEYS |= {'classic', 'fast_failover'}
 CONFIGURATIONS = 'node.toml', 'with-defaults.toml', 'metadata.toml', 'quota.toml'
 SCENARIOS = 'scenario.json', 'metadata.json', 'topics.json'
