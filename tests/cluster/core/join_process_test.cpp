@@ -176,6 +176,13 @@ TEST(OtherSeedProcess, AsksTheFirstSeedAloneAndTheOthersWhenItDoesNotLetItIn) {
     EXPECT_TRUE(absent.on_refused(a, start + milliseconds{2}).init_join_to.empty());
 }
 
+TEST(OtherSeedProcess, AsksASeedThatConnectsBeforeItsTurn) {
+    SeedProcess process = other_seed({a, b, c});
+    process.start(start);
+    process.on_connected(b);
+    EXPECT_EQ(process.tick(start + milliseconds{100}).init_join_to, std::vector{b});
+}
+
 TEST(OtherSeedProcess, GivesTheFirstSeedLongerWhereConnectionsTakeLong) {
     SeedProcess::Options slow;
     slow.ask_others_after = seconds{2};

@@ -71,7 +71,8 @@ TEST(Notes, OfAMinorityFormNoCluster) {
 
 TEST(Notes, DoNotDelayARestartOfAllMachines) {
     for (const std::string history :
-         {"0:off:0-2:5", "0:leave:0-2:5", "MEMBERS=0-4 SEEDS=0-2 0:off:0-4:5", "DISCOVERY=2 0:off:0-2:5"}) {
+         {"0:off:0-2:5", "0:leave:0-2:5", "MEMBERS=0-4 SEEDS=0-2 0:off:0-4:5", "DISCOVERY=2 0:off:0-2:5",
+          "0:crash:0,2:5 0:crash:1:5.2", "0:crash:0,2:5 0:crash:1:7"}) {
         const Outcome without = play(parse_history(history));
         const Outcome with = play(parse_history("FOLDERS=0-4 " + history));
         ASSERT_TRUE(satisfies(never_splits, without));
