@@ -53,6 +53,37 @@ INSTANTIATE_TEST_SUITE_P(On, EncryptedLinks, testing::ValuesIn(backends()), back
 INSTANTIATE_TEST_SUITE_P(On, EncryptedLinksInVirtualTime, testing::ValuesIn(simulated_backend()),
                          backend_name);
 
+/// The owner of an address is a member of the asker's cluster.
+class AddressOfAMember : public EncryptedLinks {
+protected:
+    void start(Tls mode) {
+        options_ = with(secrets_, mode);
+        options_.same_host = SameHost::Off;
+        asker_ = node(options_);
+        owner_ = node(options_);
+        asker_->handler.acquainted = {owner_->address()};
+        asker_->handler.members = {owner_->self()};
+        options_.advertised_port = *owner_->address().port;
+    }
+    void expect_tells_reach_only_the_owner(Node& claimant) {
+        ASSERT_EQ(claimant.address(), owner_->address());
+        claimant.transport->tell(asker_->address(), Told{}.tell());
+        const std::size_t before = owner_->sink->count();
+        for (int i = 0; i < 3; ++i) {
+            run_for(500ms);
+            asker_->transport->tell(owner_->address(), Told{}.tell());
+        }
+        EXPECT_TRUE(run_until([&] { return owner_->sink->count() > before; }));
+        EXPECT_EQ(claimant.sink->count(), 0U);
+        stop_all({&claimant, owner_.get(), asker_.get()});
+    }
+
+    TcpTransportOptions options_; ///< after start(), those of a claimant
+    std::unique_ptr<Node> asker_;
+    std::unique_ptr<Node> owner_;
+};
+INSTANTIATE_TEST_SUITE_P(On, AddressOfAMember, testing::ValuesIn(simulated_backend()), backend_name);
+
 /// Somebody with credentials of the cluster, who says what he likes over his own connection.
 struct Insider {
     Insider(net::Runtime& runtime, const TcpTransportOptions& options)
@@ -233,6 +264,43 @@ TEST_P(EncryptedLinks, CertificateMayNameTheNodeByAUri) {
     expect_refused(*thief, *a,
                    "has no URI muster://test/127.0.0.1:" + std::to_string(*thief->address().port));
     stop_all({a.get(), b.get(), thief.get()});
+}
+
+TEST_P(AddressOfAMember, IsNotDialledBackIfTheMemberHasSigned) {
+    start(Tls::Require);
+    EXPECT_TRUE(reaches(*owner_, *asker_));
+    EXPECT_TRUE(reaches(*asker_, *owner_));
+    EXPECT_EQ(metric("transport.handshakes.done"), 2) << "one on each side";
+    EXPECT_EQ(metric("transport.handshakes.spared"), 0) << "nobody has knocked";
+    stop_all({owner_.get(), asker_.get()});
+}
+
+TEST_P(AddressOfAMember, IsNotTakenByANonMemberThatKnowsTheSecret) {
+    start(Tls::Require);
+    const auto claimant = node(options_);
+    expect_tells_reach_only_the_owner(*claimant);
+    EXPECT_GT(asker_->handler.count(LinkEvent::Accepted), 0U) << "the claimant has connected";
+}
+
+/// Tls::Accept dials in plaintext, and so signs nothing.
+TEST_P(AddressOfAMember, IsNotTakenInPlaintextByWhoNamesTheMembersUid) {
+    for (const Tls mode : {Tls::Off, Tls::Accept}) {
+        start(mode);
+        options_.tls = {};
+        options_.uid = owner_->self().uid();
+        const auto claimant = node(options_);
+        expect_tells_reach_only_the_owner(*claimant);
+        EXPECT_GT(asker_->handler.count(LinkEvent::Accepted), 0U) << "the claimant has connected";
+    }
+}
+
+TEST_P(AddressOfAMember, IsNotTakenBackByAFormerIncarnationThatIsStillAMember) {
+    start(Tls::Require);
+    const auto former = node(options_);
+    asker_->handler.members.insert(former->self());
+    EXPECT_TRUE(reaches(*asker_, *owner_));
+    expect_tells_reach_only_the_owner(*former);
+    EXPECT_GT(metric("transport.claims.refused.address_taken"), 0);
 }
 
 // --- attacks by who has credentials

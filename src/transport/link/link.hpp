@@ -270,6 +270,7 @@ private:
     std::optional<std::string> objection_to(const ClusterMessage& message) const;
     void refuse_join(std::string why, LinkActions& out);
     bool on_goodbye(const wire::Goodbye& goodbye, Instant now, LinkActions& out);
+    bool has_signed_as_member();
     bool on_proof(const wire::Proof& proof, LinkActions& out);
     void announce_limits(LinkActions& out) const;
 

@@ -18,12 +18,19 @@ struct OnlyWeb final : PeerProof {
         if (join.roles == std::vector<std::string>{"web"}) return std::nullopt;
         return "only web";
     }
+    bool is_member(const UniqueAddress& node) const override { return node == member; }
+
+    UniqueAddress member;
 };
 
 class Vouching : public Accepting {
 protected:
     Vouching() { link.link.prove_by(&proof_); }
-    const OnlyWeb proof_;
+    bool is_proven_by_credit() {
+        return link.frame(wire::Credit{1'000'000, 1'000'000}).has<action::Proven>();
+    }
+
+    OnlyWeb proof_;
 };
 
 TEST_F(Vouching, JoinIsForTheNodeOnlyWithWhatItsCertificateHas) {
@@ -41,6 +48,21 @@ TEST_F(Vouching, JoinIsForTheNodeOnlyWithWhatItsCertificateHas) {
     EXPECT_EQ(refused->to, peer);
     EXPECT_EQ(refused->reason, "only web");
     EXPECT_TRUE(link.link.is_open()) << "what else it says is judged by itself";
+}
+
+TEST_F(Vouching, AMemberIsProvenOnceItUsesTheConnection) {
+    proof_.member = peer;
+    open();
+    EXPECT_FALSE(link.link.about().proven) << "it may still move to a Unix socket";
+    EXPECT_TRUE(is_proven_by_credit());
+    EXPECT_FALSE(is_proven_by_credit()) << "it is known";
+}
+
+TEST_F(Vouching, AMemberIsNotProvenIfItsSuccessorHasAppearedSinceTheHello) {
+    proof_.member = peer;
+    open();
+    node.claimed.insert(peer);
+    EXPECT_FALSE(is_proven_by_credit());
 }
 
 TEST_F(Vouching, JoinInAnothersNameIsAnsweredToNobody) {
