@@ -16,6 +16,10 @@ inline constexpr std::chrono::milliseconds metadata_queueing_min{40};
 inline constexpr std::chrono::milliseconds metadata_queueing_max{100};
 /// sharding::HandoverWindow shrinks above this delay.
 inline constexpr std::chrono::milliseconds handover_queueing_max{200};
+/// Above the limit of priority tells, that window adds at most this delay, and at most one round trip. It is
+/// under a tenth of the default contact time (§23.5), which is what a lease can spare before it waives
+/// contact.
+inline constexpr std::chrono::milliseconds handover_headroom_max{50};
 
 static_assert(flight_margin_min <= flight_margin_max, "a longer path gets no smaller margin");
 static_assert(2 * metadata_queueing_min <= metadata_queueing_max,

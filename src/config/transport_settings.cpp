@@ -119,9 +119,9 @@ void add_limits(Settings& s, Config& config) {
     s.add("assembly-bytes-max", size(t.assembly_bytes_max),
           "Maximum memory for partly received frames and tells; 0 is 16 frames.");
     s.add("association-bytes-max", size(t.association_bytes_max, 1),
-          "Maximum bytes of unacknowledged tells per peer.");
+          "Maximum bytes of unacknowledged tells per peer. Moving shards may queue as much again.");
     s.add("priority-bytes-max", size(t.priority_bytes_max, 1),
-          "Maximum bytes of unacknowledged priority tells per peer. Shard groups may queue as much again.");
+          "Maximum bytes of unacknowledged priority tells per peer.");
     s.add("tell-window-bytes", size(t.tell_window_bytes, 64 * 1024, 1024 * 1024 * 1024),
           "Bytes by which a peer's tells may be ahead of a slow handler.");
     s.add("waiting-tells-max", integer(t.waiting_tells_max),

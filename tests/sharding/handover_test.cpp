@@ -20,6 +20,7 @@ protected:
     void form() {
         sim::WorldOptions options{.nodes = heirs + 1 + bystanders, .seed_nodes = 1};
         options.config.transport.priority_bytes_max = lane_bytes;
+        options.config.transport.association_bytes_max = path_bytes;
         options.config.daemon.leave_timeout = leave_timeout;
         options.links.delay.min = options.links.delay.max = round_trip / 2;
         options.links.bytes_per_second = link_rate;
@@ -114,6 +115,7 @@ protected:
     Duration round_trip = 30ms;
     std::uint64_t link_rate = 125'000'000;
     std::size_t lane_bytes = TcpTransportOptions{}.priority_bytes_max;
+    std::size_t path_bytes = TcpTransportOptions{}.association_bytes_max;
     std::optional<std::chrono::milliseconds> leave_timeout;
     std::size_t heirs = 1;
     std::size_t bystanders = 0;
@@ -127,14 +129,13 @@ protected:
     std::vector<std::optional<ShardGroup>> groups; ///< those of the giver first
 };
 
-TEST_F(HandoverOnALink, MovesMostOfTheLanePerRoundTrip) {
+TEST_F(HandoverOnALink, MovesMoreThanTheLanePerRoundTrip) {
     form();
-    EXPECT_GT(rate_of_leave(), 22e6);
+    EXPECT_GT(rate_of_leave(), 45e6);
 }
 
-TEST_F(HandoverOnALink, ALargerLaneMovesMore) {
+TEST_F(HandoverOnALink, ALongPathNeedsNoLargerLane) {
     round_trip = 100ms;
-    lane_bytes = std::size_t{8} << 20;
     shards = 160;
     form();
     EXPECT_GT(rate_of_leave(), 30e6);
@@ -142,7 +143,7 @@ TEST_F(HandoverOnALink, ALargerLaneMovesMore) {
 
 TEST_F(HandoverOnALink, ASmallLaneWaitsForNoDelayedAcknowledgement) {
     round_trip = 2ms;
-    lane_bytes = std::size_t{32} << 10;
+    lane_bytes = path_bytes = std::size_t{32} << 10;
     shards = 4;
     form();
     EXPECT_GT(rate_of_leave(), 8e6);
@@ -184,6 +185,13 @@ TEST_F(HandoverOnALink, LeasesAndWatchesWaitBrieflyOnASlowLink) {
     types = 6;
     shards = 8;
     state_bytes = 50'000;
+    form();
+    EXPECT_LT(longest_wait_beside_leave(8), 2 * HandoverWindow::queueing_max);
+    time_until([this] { return is_complete(); });
+}
+
+TEST_F(HandoverOnALink, LeasesAndWatchesWaitBrieflyOnALongPathThatIsFull) {
+    link_rate = 50'000'000;
     form();
     EXPECT_LT(longest_wait_beside_leave(8), 2 * HandoverWindow::queueing_max);
     time_until([this] { return is_complete(); });
@@ -236,10 +244,21 @@ TEST_F(HandoverOnALink, AllTypesNoticeAFrozenHeirWhileTheyWaitForTheWindow) {
     time_until([this] { return is_complete(); });
 }
 
+TEST_F(HandoverOnALink, NoticesAFrozenHeirBehindALargeWindow) {
+    bystanders = 1; // as above
+    form();
+    giver().daemon().leave();
+    time_until([this] { return arrived[0] >= shards / 3; });
+    ASSERT_EQ(giver_metric("sharding.offers.aborted"), 0);
+    world->pause(0, 2s);
+    EXPECT_LT(time_until([this] { return giver_metric("sharding.offers.aborted") != 0; }), 1500ms);
+    time_until([this] { return is_complete(); });
+}
+
 class HandoverOfSeveralTypes : public HandoverOnALink, public testing::WithParamInterface<std::size_t> {
 protected:
     HandoverOfSeveralTypes() {
-        lane_bytes = GetParam() << 10U;
+        lane_bytes = path_bytes = GetParam() << 10U; // the types compete for a window that cannot grow
         types = 6;
         shards = 24;
         state_bytes = lane_bytes / 5;
@@ -314,7 +333,7 @@ protected:
     }
 
 private:
-    HandoverWindow::Sender sender_{std::make_shared<HandoverWindow>(1U << 20U), [] {}};
+    HandoverWindow::Sender sender_{std::make_shared<HandoverWindow>(1U << 20U, 8U << 20U), [] {}};
     Instant now_{};
     Instant busy_until_{};
     std::uint64_t written_ = 0;
@@ -325,6 +344,24 @@ TEST_F(HandoverWindowOnAPath, FollowsTheRateDownAndUp) {
     EXPECT_GT(window_after(200ms, 30ms, 100'000'000), 850'000);
     EXPECT_NEAR(window_after(5s, 30ms, 500'000), 115'000, 30'000);
     EXPECT_GT(window_after(500ms, 30ms, 100'000'000), 850'000);
+}
+
+TEST_F(HandoverWindowOnAPath, StaysWithinTheLaneOnAShortPath) {
+    EXPECT_LT(window_after(1s, 200us, 125'000'000), 1U << 20U);
+}
+
+TEST_F(HandoverWindowOnAPath, AddsOneRoundTripToFillALongPath) {
+    EXPECT_NEAR(window_after(2s, 30ms, 50'000'000), 3'000'000, 200'000);
+}
+
+TEST_F(HandoverWindowOnAPath, AddsAtMostFiftyMillisecondsToFillALongerPath) {
+    EXPECT_NEAR(window_after(5s, 150ms, 12'500'000), 2'500'000, 200'000);
+}
+
+TEST_F(HandoverWindowOnAPath, LeavesAnEighthOfTheQueueOnAnyPath) {
+    const double window = window_after(5s, 100ms, 125'000'000);
+    EXPECT_GT(window, 6U << 20U);
+    EXPECT_LT(window, 7U << 20U);
 }
 
 TEST_F(HandoverWindowOnAPath, RecoversFromADelayThatItDoesNotCause) {

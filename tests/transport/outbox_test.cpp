@@ -41,6 +41,19 @@ TEST_F(OutboxTest, GivesFramesBackToBackInTheOrderTheyCame) {
     EXPECT_EQ(take(outbox), "oneTWOthree");
 }
 
+TEST_F(OutboxTest, ShardSegmentsMayHaveALargerLimitThanTells) {
+    const std::string state(400, 's');
+    const Tell segment{.target_path = "/group", .payload = std::as_bytes(std::span{state})};
+    const std::size_t size = wire::tell_frame_bytes(segment);
+    Outbox outbox{
+        chunks,
+        {.bytes_max = size, .waiting_max = 1, .waiting_bytes_max = size, .shard_bytes_max = 3 * size}};
+    for (int i = 0; i < 3; ++i) EXPECT_NE(outbox.put_shard_segment(segment, size), Outbox::Put::Full);
+    EXPECT_EQ(outbox.put_shard_segment(segment, size), Outbox::Put::Full);
+    EXPECT_EQ(outbox.put(frame(size)), Outbox::Put::Queued);
+    EXPECT_EQ(outbox.put(frame(1)), Outbox::Put::Full);
+}
+
 TEST_F(OutboxTest, ShardSegmentsAndTellsEachHaveTheWholeLimitAndNoMore) {
     const std::string state(400, 's');
     const Tell segment{.target_path = "/group", .payload = std::as_bytes(std::span{state})};
