@@ -211,6 +211,23 @@ TEST_F(OnThePath, RefusalsOnHalfOfANodesLinksCostNobodyWhoseLinksAreWell) {
     EXPECT_FALSE(is_accused(*world_, {2, 3}));
 }
 
+TEST(EncryptedWorld, HeartbeatsPassLargeTellsOnASlowLink) {
+    WorldOptions o{.seed = 3, .nodes = 2};
+    o.config.transport.tls.mode = Tls::Require;
+    o.config.transport.tls.credentials =
+        tls::Credentials::of_secrets("id " + muster::test::secret_of('1')).value();
+    o.links.bytes_per_second = 250'000; // a whole batch would take 2 s
+    World world{std::move(o)};
+    world.start_all();
+    ASSERT_TRUE(world.run_until_agreed(60s)) << world.disagreement();
+    const std::string payload(std::size_t{1} << 20, 'x');
+    const Tell large{.target_path = "/user/sink", .payload = std::as_bytes(std::span{payload})};
+    for (int i = 0; i < 2; ++i)
+        ASSERT_EQ(world[0].daemon().tell(world[1].address, large), TellResult::Queued);
+    EXPECT_TRUE(world.run_until([&] { return world[1].received->count() == 2; }, 15s));
+    EXPECT_FALSE(is_accused(world, {0, 1}));
+}
+
 /// The sizes of encrypted messages must not depend on anything that is random in OpenSSL.
 TEST(EncryptedWorld, IsTheSameInEveryRun) {
     Scenario scenario;

@@ -60,6 +60,25 @@ struct End {
     std::size_t sent = 0;
 };
 
+class CountedSends final : public net::Connection {
+public:
+    CountedSends(std::unique_ptr<net::Connection> inner, std::size_t& sends)
+        : inner_(std::move(inner)), sends_(sends) {}
+    net::Task<result<Slice>> receive() override { return inner_->receive(); }
+    bool try_receive(Slice& out) override { return inner_->try_receive(out); }
+    net::Task<result<void>> send(std::span<const Slice> parts) override {
+        ++sends_;
+        return inner_->send(parts);
+    }
+    void close(net::Close how) override { inner_->close(how); }
+    const net::Endpoint& local() const noexcept override { return inner_->local(); }
+    const net::Endpoint& remote() const noexcept override { return inner_->remote(); }
+
+private:
+    std::unique_ptr<net::Connection> inner_;
+    std::size_t& sends_;
+};
+
 class Secured : public testing::TestWithParam<Kind> {
 protected:
     ~Secured() override {
@@ -99,8 +118,10 @@ protected:
     net::Task<void> dial(tls::ConnectionSettings settings) {
         const net::ConnectOptions options{};
         auto connected = co_await runtime_.connect(listener_->local(), options);
+        std::unique_ptr<net::Connection> inner = std::move(connected.value());
+        if (client_sends_) inner = std::make_unique<CountedSends>(std::move(inner), *client_sends_);
         auto connection = std::make_shared<tls::Connection>(
-            runtime_, std::move(connected.value()), net::ConnectionRole::Dialled, std::move(settings));
+            runtime_, std::move(inner), net::ConnectionRole::Dialled, std::move(settings));
         auto shaken = co_await connection->shake_hands();
         client_.connection = connection;
         if (shaken) {
@@ -168,6 +189,7 @@ protected:
     std::shared_ptr<ChunkPool> buffers_ = ChunkPool::create(256 * 1024, 4);
     std::shared_ptr<net::TurnQueue> turns_ = std::make_shared<net::TurnQueue>(runtime_);
     std::unique_ptr<net::Listener> listener_;
+    std::optional<std::size_t> client_sends_; ///< counted if it has a value at connect()
     End client_;
     End server_;
     net::TaskGroup tasks_{runtime_};
@@ -189,6 +211,18 @@ TEST_P(Secured, CarriesMuchInBothDirectionsAtOnce) {
     EXPECT_TRUE(server_.heard == "a" + many + "z");
     EXPECT_TRUE(client_.heard == many);
     EXPECT_EQ(client_.connection->session()->binding(), server_.connection->session()->binding());
+}
+
+TEST_P(Secured, WritesASegmentAtOnceAndKeepsNoChunkAfterwards) {
+    client_sends_ = 0;
+    connect(certificates_);
+    const std::size_t before = *client_sends_;
+    const std::string segment(std::size_t{512} << 10, 's');
+    tasks_.spawn(say(client_, {"head", segment, "tail"}));
+    ASSERT_TRUE(run_until([&] { return client_.sent == 1 && server_.heard.ends_with("tail"); }));
+    EXPECT_TRUE(server_.heard == "head" + segment + "tail");
+    EXPECT_EQ(*client_sends_ - before, 1U);
+    EXPECT_TRUE(run_until([this] { return runtime_.chunks()->in_use() == 0; }));
 }
 
 TEST_P(Secured, SaysCloseNotifyBehindWhatIsBeingSent) {
