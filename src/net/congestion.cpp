@@ -22,6 +22,17 @@ std::string names_to_choose_from() {
     return line;
 }
 
+/// tcp_allowed_congestion_control may omit even the default, and a socket that has left it cannot return. The
+/// kernel checks that only at a change, so this tries one on another socket.
+bool can_return_to(std::string_view name) noexcept {
+    const int trial = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (trial < 0) return false;
+    const bool can =
+        set_congestion_control(trial, congestion_fallback) && set_congestion_control(trial, name);
+    ::close(trial);
+    return can;
+}
+
 } // namespace
 
 std::string congestion_control_of(int descriptor) {
@@ -35,7 +46,8 @@ CongestionChoice::CongestionChoice(int descriptor, std::string_view wanted) : wa
     if (wanted != congestion_auto) return;
     // Any other control stays, because some negotiate ECN in the handshake.
     const std::string systems = congestion_control_of(descriptor);
-    if (systems.starts_with("bbr") && set_congestion_control(descriptor, congestion_fallback))
+    if (systems.starts_with("bbr") && can_return_to(systems) &&
+        set_congestion_control(descriptor, congestion_fallback))
         deferred_ = systems;
 }
 

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Which congestion control a connection has.
+#include "../support/not_run.hpp"
 #include "descriptors.hpp"
 #include "net/congestion.hpp"
+#include "seccomp_filter.hpp"
 #include "suite.hpp"
 #include <array>
 #include <fstream>
@@ -100,6 +102,25 @@ TEST_F(ChoiceOnASocket, AutoGivesAConnectionToAnotherHostTheSystemsControl) {
     const CongestionChoice choice{socket_, "auto"};
     EXPECT_NE(congestion_control_of(socket_), "bbr");
     choice.on_connected(socket_, here_, elsewhere_);
+    EXPECT_EQ(congestion_control_of(socket_), systems);
+}
+
+TEST_F(ChoiceOnASocket, AutoKeepsADefaultThatTheProcessMayNotChoose) {
+    const std::string systems = congestion_control_of(socket_);
+    std::thread{[this] {
+        // Refuses an option of three bytes, as the kernel refuses a "bbr" that is not on its allowed list.
+        auto filter = std::to_array<sock_filter>({
+            BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
+            BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, __NR_setsockopt, 0, 3),
+            BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, args[4])),
+            BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 3, 0, 1),
+            BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EPERM),
+            BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
+        });
+        if (install_filter(filter) != 0)
+            return muster::test::NotRun::seccomp().report("no filter can be installed");
+        CongestionChoice{socket_, "auto"}.on_connected(socket_, here_, elsewhere_);
+    }}.join();
     EXPECT_EQ(congestion_control_of(socket_), systems);
 }
 
