@@ -22,10 +22,12 @@ protected:
         for (const char id : ids) text += std::string{id} + " " + secret_of(id) + "\n";
         return tls::Credentials::of_secrets(text).value();
     }
-    /// Two members for each loop: one dials, and one is dialled.
-    void link_both_ways(const TcpTransportOptions& with) {
+    /// Two members for each loop: one dials, and one is dialled. They dial the centre back only if they do
+    /// not know it as a member.
+    void link_both_ways(const TcpTransportOptions& with, bool dial_back = false) {
         for (std::size_t i = 0; i < 2 * loop_count; ++i) {
             NumberingNode& peer = add_member(with);
+            if (dial_back) peer.handler.members.clear();
             if (i % 2 == 0) {
                 ASSERT_TRUE(delivers(centre, peer));
             }
@@ -100,7 +102,7 @@ TEST_P(TlsOnIoLoopsInVirtualTime, AKnockIsAnsweredByTheLoopThatHasTheConnection)
     backend_.network->on_trace([sends](const sim::TraceEvent& event) {
         if (!event.payload.empty()) ++(*sends)[event.segment.connection];
     });
-    link_both_ways(secured(secrets_named("1"), 0));
+    link_both_ways(secured(secrets_named("1"), 0), /*dial_back=*/true);
     EXPECT_EQ(metric("transport.handshakes.spared"), 3) << "one for each peer that the centre has dialled";
     EXPECT_EQ(std::ranges::count_if(*sends, [](const auto& on) { return on.second > 1; }), 6)
         << "the other connections carry only the knock";
