@@ -258,7 +258,7 @@ TEST_F(HandoverOnALink, NoticesAFrozenHeirBehindALargeWindow) {
 class HandoverOfSeveralTypes : public HandoverOnALink, public testing::WithParamInterface<std::size_t> {
 protected:
     HandoverOfSeveralTypes() {
-        lane_bytes = path_bytes = GetParam() << 10U; // the types compete for a window that cannot grow
+        lane_bytes = GetParam() << 10U;
         types = 6;
         shards = 24;
         state_bytes = lane_bytes / 5;
@@ -305,6 +305,7 @@ TEST_F(HandoverOnALink, GoesOnWhilePriorityTellsKeepTheirQueueFull) {
 }
 
 TEST_P(HandoverOfSeveralTypes, StarvesNoType) {
+    path_bytes = lane_bytes; // the types compete for a window that cannot grow
     form();
     giver().daemon().leave();
     EXPECT_LT(time_until([this] { return std::ranges::max(arrived) == shards; }), 60 * round_trip);
