@@ -231,6 +231,30 @@ TEST_F(CompactTells, TakeTheNumberOfAnAskFromTheTellIfItBelongsToThePath) {
     EXPECT_EQ(binary_numbers, 3U);
 }
 
+TEST_F(CompactTells, CarryAsksAndRepliesAlikeBeforeAndAfterTheirTextsHaveNumbers) {
+    const std::string own = "akka.tcp://c@h:1/temp/ask/";
+    for (const Spelled& told :
+         {Spelled{"/user/a", "m", own + "7"}, Spelled{"/user/b", "m", own + "7"},
+          Spelled{"/user/b", "n", own + "7", "", ""}, Spelled{"/user/a", "m", own + "7", "trace"},
+          Spelled{"/temp/ask/7"}, Spelled{"/temp/ask/7", "o"}, Spelled{"/temp/ask/7", "m", "/user/a"}})
+        for (int round = 0; round < 3; ++round) {
+            Tell known = told.tell();
+            known.ask = {&(told.target.ends_with('7') ? told.target : *told.sender).back(), 7};
+            put(known);
+            expected.push_back(told);
+        }
+    send();
+    EXPECT_TRUE(expected.empty());
+    EXPECT_EQ(binary_numbers, 21U);
+    EXPECT_EQ(tagged, 12U) << "the target of a reply is used once";
+}
+
+TEST_F(CompactTells, DeliverNoAskInTheNameOfAnotherNode) {
+    tell({"/user/a", "m", "akka.tcp://c@other:1/temp/ask/7"});
+    send();
+    EXPECT_EQ(expected.size(), 1U);
+}
+
 TEST_F(CompactTells, ReadNoMemoryOfAnActorAddressThatHasANumber) {
     using muster::detail::ActorSlab;
     std::vector<std::pair<ActorAddress, ActorAddress>> pairs;
