@@ -68,6 +68,11 @@ inline bool ends_with_number(std::string_view text, const muster::detail::AskNum
         reinterpret_cast<std::uintptr_t>(known.digits) - reinterpret_cast<std::uintptr_t>(text.data());
     return at < text.size() && at >= ask_path_front.size();
 }
+/// path_of(), which need not read `text` if its number is `known`.
+inline std::string_view path_of(std::string_view text, const muster::detail::AskNumber& known) noexcept {
+    if (!ends_with_number(text, known)) return path_of(text);
+    return {known.digits - ask_path_front.size(), text.data() + text.size()};
+}
 /// split_ask_path(), which need not read `text` if its number is `known`.
 inline std::optional<AskPathParts> split_ask_path(std::string_view text,
                                                   const muster::detail::AskNumber& known) noexcept {

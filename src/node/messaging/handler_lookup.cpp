@@ -29,7 +29,7 @@ void call_noting_failures(RemoteMessageSink& sink, std::span<const ReceivedTell>
 bool HandlerLookup::is_for_node(const ReceivedTell& tell) const noexcept {
     const std::string_view path = own_path(tell.target_path);
     return port_ != nullptr && is_reserved(path) &&
-           (path == watch_path || path.starts_with(via_path_front) || wire::ask_number(path) ||
+           (path == watch_path || path.starts_with(via_path_front) || wire::ask_number(path, tell.ask) ||
             is_service_path(path) || path.starts_with(incarnation_path_front));
 }
 

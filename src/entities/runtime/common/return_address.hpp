@@ -8,7 +8,8 @@ namespace muster::sharding {
 
 struct ReturnAddress {
     static ReturnAddress of(const Delivery& ask) {
-        const auto number = wire::ask_number(wire::path_of(*ask.raw().sender_path), ask.raw().ask);
+        const ReceivedTell& tell = ask.raw();
+        const auto number = wire::ask_number(wire::path_of(*tell.sender_path, tell.ask), tell.ask);
         if (!number || !ask.from()) return {ask.sender().to_string()};
         return {{}, *ask.from(), *number};
     }
