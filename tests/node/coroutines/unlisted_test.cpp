@@ -225,6 +225,30 @@ TEST_F(CallsWithoutALetter, KeepTheLimitAndTheEndOfEachHandlerInOneBatch) {
     EXPECT_THAT(begun, ElementsAre("waits", "behind"));
 }
 
+TEST_F(CallsWithoutALetter, SkipOnlyTheAskThatHasExpiredInTheirBatch) {
+    start();
+    const auto echo = [this](const Delivery& message) -> awaitable<void> {
+        begun.emplace_back(message.text());
+        static_cast<void>(message.reply(text(message.text())));
+        co_return;
+    };
+    const auto computes = [this](const Delivery& message) -> awaitable<void> {
+        if (message.text() == "slow") (*world)[0].runtime->spend(200ms);
+        co_return;
+    };
+    registration = node(0).receive("/store", echo).value();
+    const Registration other = node(0).receive("/other", computes).value();
+    for (int i = 0; i < 34; ++i) // batches grow from 1, so the next tells share one
+        ASSERT_EQ(node(1).tell(node(0).actor("/other"), text(i < 33 ? "quick" : "slow")), TellResult::Queued);
+    ask(1, "before");
+    ask(1, "too late", 100ms);
+    ask(1, "behind");
+    run_for(500ms);
+    EXPECT_THAT(begun, ElementsAre("before", "behind"));
+    EXPECT_THAT(replies, ElementsAre("before", "behind"));
+    EXPECT_EQ(metric("node.asks.expired"), 1);
+}
+
 /// The flood needs 400 ms. Its tells wait at their senders, and not in front of the ask of another node.
 TEST_F(CallsWithoutALetter, LetABystanderPassAFloodWithoutIoLoops) {
     start();
