@@ -17,6 +17,7 @@
 #include <gtest/gtest.h>
 #include <latch>
 #include <muster/net/spawn_blocking.hpp>
+#include <muster/node/typed.hpp>
 #include <muster/sharding/topics.hpp>
 #include <thread>
 #include <vector>
@@ -35,6 +36,43 @@ boost::asio::awaitable<void> block_coroutine_until(std::latch& begun, std::latch
     begun.count_down();
     released.wait();
     co_return;
+}
+
+struct EchoedNumber {
+    static constexpr auto manifest = "echoed-number";
+    int number = 0;
+};
+
+/// Returns how many asks got their own reply.
+boost::asio::awaitable<int> ask_in_turn(TypedNode typed, ActorAddress to, int count) {
+    int matches = 0;
+    for (EchoedNumber asked; asked.number < count; ++asked.number) {
+        auto ask = typed.async_ask<EchoedNumber>(to, asked, 60s, boost::asio::use_awaitable);
+        const result<EchoedNumber> reply = co_await std::move(ask);
+        if (reply && reply->number == asked.number) ++matches;
+    }
+    co_return matches;
+}
+
+TEST(CoroutineThreads, AwaitedAsksGetTheirRepliesOnOwnAndForeignLoopsAndOnAPool) {
+    constexpr int count = 200;
+    boost::asio::thread_pool pool{2};
+    RunningNode server;
+    RunningNode client{&server, 1};
+    const Registration echo = TypedNode{*server.node}
+                                  .receive<EchoedNumber>("/echo", [](const EchoedNumber& one) { return one; })
+                                  .value();
+    const std::array<boost::asio::any_io_executor, 4> executors{
+        client.runtime->executor(), client.node->workers()[0]->executor(), server.runtime->executor(),
+        pool.get_executor()};
+    std::vector<std::future<int>> matches;
+    matches.reserve(executors.size());
+    for (const boost::asio::any_io_executor& executor : executors)
+        matches.push_back(boost::asio::co_spawn(
+            executor, ask_in_turn(TypedNode{*client.node}, server.node->actor("/echo"), count),
+            boost::asio::use_future));
+    for (std::future<int>& one : matches) EXPECT_EQ(one.get(), count);
+    pool.join();
 }
 
 TEST(CoroutineThreads, CallsOnAPoolNeverRunInParallelAndKeepTheirLimit) {
