@@ -129,6 +129,21 @@ TEST_F(AsksTest, TimeOutsComeInTheOrderOfTheirDeadlines) {
     EXPECT_TRUE(late.asker->failed_with(Errc::timed_out));
 }
 
+TEST_F(AsksTest, AnAskTimesOutAtItsOwnDeadlineWhateverAskHadItsPlaceBefore) {
+    asks.answer(ask(asks, 1s).added->number, answer_of(peer));
+    const Asked later = ask(asks, 2s);
+    EXPECT_EQ(asks.expire(now + 1s), now + 2s);
+    EXPECT_EQ(later.asker->answers, 0);
+
+    for (int i = 0; i < 200; ++i) // each replaces the deadline of the second place
+        asks.answer(ask(asks, 1h - i * 1s).added->number, answer_of(peer));
+    const Asked sooner = ask(asks, 1500ms);
+    EXPECT_EQ(asks.expire(now + 1500ms), now + 2s);
+    EXPECT_TRUE(sooner.asker->failed_with(Errc::timed_out));
+    EXPECT_FALSE(asks.expire(now + 2s));
+    EXPECT_TRUE(later.asker->failed_with(Errc::timed_out));
+}
+
 TEST_F(AsksTest, AMillionQuestionsThatNobodyAnswersHaveALimitAndAllEnd) {
     std::vector<std::shared_ptr<Asker>> waiting;
     std::size_t refused = 0;

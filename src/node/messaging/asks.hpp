@@ -140,6 +140,9 @@ private:
     };
     struct Slot {
         std::uint64_t number = 0;
+        /// Of its entry in due_, which is not after the deadline of its question. The entry stays after a
+        /// reply, so that an ask with a later deadline leaves the heap alone.
+        Instant due = Instant::max();
         ActorAddress to; ///< stays after a reply, so that asks to one target leave its reference count alone
         std::optional<Question> question; ///< nothing: free
         Receipt receipt{};                ///< of the question
@@ -150,7 +153,7 @@ private:
     };
     struct Due {
         Instant when;
-        std::uint64_t number;
+        std::size_t place; ///< in slots_
         /// The heap's front is the earliest.
         friend bool operator<(const Due& a, const Due& b) noexcept { return a.when > b.when; }
     };
@@ -161,7 +164,8 @@ private:
     bool reclaim_cancelled(const ActorAddress& to, std::vector<Question>& cancelled);
     Slot& free_slot();
     Question release(Slot& slot, bool needs_target = true) noexcept;
-    void forget_answered();
+    /// Replaces the entry of `slot` in due_.
+    void list(Slot& slot, Instant when);
 
     template <class Predicate>
     void fail_where(Cause cause, const Predicate& fails);
@@ -183,7 +187,7 @@ private:
     /// Pending asks by the node that was asked. Kept only while the table is crowded, so that a usual ask
     /// costs no look-up.
     std::optional<PartyHoldings<const detail::ActorNode*>> by_node_;
-    std::vector<Due> due_;          ///< a heap; those answered meanwhile are passed over
+    std::vector<Due> due_;          ///< a heap; replaced entries are passed over
     std::deque<Failed> unreported_; ///< their askers do not know yet
     /// The last replier, and an address on its node: replies come in batches.
     UniqueAddress replier_;
