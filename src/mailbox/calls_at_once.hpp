@@ -27,9 +27,11 @@ public:
     /// is on the node's loop, and outlives this object.
     [[gnu::always_inline]] bool begin(Mailbox& mailbox, const ReceivedTell& tell, const Origin& origin) {
         // Block::add() decides whether a larger payload may keep its buffer.
-        if (turn_ == nullptr || mailbox.is_slow_ || mailbox.rejects_ ||
-            tell.payload.size() >= wire::shared_payload_bytes_min) [[unlikely]]
+        if (turn_ == nullptr || mailbox.is_slow_ || mailbox.defers_stall_ || mailbox.rejects_ ||
+            tell.payload.size() >= wire::shared_payload_bytes_min) [[unlikely]] {
+            if (turn_ != nullptr && mailbox.defers_stall_) turn_->leave_work();
             return false;
+        }
         if (inbox_ == nullptr) [[unlikely]]
             prepare(*mailbox.inbox());
         if (!mailbox.take_if_idle(origin, *caller_)) [[unlikely]] {

@@ -26,6 +26,21 @@ TEST_P(CoroutineCalls, AreOpenOneAtATimeAndInOrderByDefault) {
     EXPECT_EQ(begun, (Texts{"a", "b"}));
 }
 
+TEST_P(CoroutineCalls, KeepTheirLimitForATellThatComesAfterTheyHaveSuspended) {
+    serve(here());
+    for (const char* const word : {"a", "b", "c"}) {
+        tell(1, {word});
+        run_for(20ms);
+    }
+    EXPECT_EQ(begun, Texts{"a"});
+    run_for(2s);
+    EXPECT_THAT(log(), HasSubstr("node.mailbox.calls_stuck"));
+    for (int i = 0; i < 3; ++i, run_for(20ms)) turnstile.release_one();
+    tell(1, {"d"});
+    run_for(20ms);
+    EXPECT_EQ(begun, (Texts{"a", "b", "c", "d"}));
+}
+
 TEST_P(CoroutineCalls, BeginInOrderUpToTheirLimit) {
     serve(here({.calls_max = 3}));
     tell(1, {"a", "b", "c", "d", "e"});
