@@ -26,7 +26,8 @@ public:
     /// True if tick() has to be called soon.
     bool add(const Address& node) {
         Entry& entry = nodes_[node];
-        if (entry.asks++ == 0 || entry.ticks > 1) entry.ticks = 0;
+        if (entry.asks == 0 || entry.ticks > 1) entry.ticks = 0;
+        ++entry.asks;
         if (next_tick_ != Instant::max()) return false;
         next_tick_ = Instant::min();
         return true;
@@ -46,7 +47,8 @@ public:
         for (auto& [node, entry] : nodes_) {
             if (entry.ticks == ticks_max) continue;
             goes_on = true;
-            if (++entry.ticks > 1 && std::has_single_bit(entry.ticks)) due.push_back(node);
+            ++entry.ticks;
+            if (entry.ticks > 1 && std::has_single_bit(entry.ticks)) due.push_back(node);
         }
         if (!goes_on) next_tick_ = Instant::max();
         return due;
