@@ -238,14 +238,16 @@ TEST_F(CallsWithoutALetter, SkipOnlyTheAskThatHasExpiredInTheirBatch) {
     };
     registration = node(0).receive("/store", echo).value();
     const Registration other = node(0).receive("/other", computes).value();
+    ask(1, "first"); // its texts get their numbers, whose definitions would end a batch
+    run_for(20ms);
     for (int i = 0; i < 34; ++i) // batches grow from 1, so the next tells share one
         ASSERT_EQ(node(1).tell(node(0).actor("/other"), text(i < 33 ? "quick" : "slow")), TellResult::Queued);
     ask(1, "before");
     ask(1, "too late", 100ms);
     ask(1, "behind");
     run_for(500ms);
-    EXPECT_THAT(begun, ElementsAre("before", "behind"));
-    EXPECT_THAT(replies, ElementsAre("before", "behind"));
+    EXPECT_THAT(begun, ElementsAre("first", "before", "behind"));
+    EXPECT_EQ(replies, begun);
     EXPECT_EQ(metric("node.asks.expired"), 1);
 }
 
