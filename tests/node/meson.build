@@ -33,8 +33,9 @@ test('typed', executable('muster-typed-tests', files('typed_test.cpp', 'checked_
   protocol: 'gtest', suite: 'node')
 # Instrumented in the sanitizers' build, because the frames of their coroutines are what ASan has to see.
 test('coroutines', executable('muster-coroutine-tests',
-    files('coroutines/awaited_asks_test.cpp', 'coroutines/calls_test.cpp', 'coroutines/ends_test.cpp', 'coroutines/event_reader_test.cpp',
-          'coroutines/parking_test.cpp', 'coroutines/subscribers_test.cpp', 'coroutines/unlisted_test.cpp'),
+    files('coroutines/awaited_asks_test.cpp', 'coroutines/calls_test.cpp', 'coroutines/ends_test.cpp',
+          'coroutines/event_reader_test.cpp', 'coroutines/parking_test.cpp', 'coroutines/subscribers_test.cpp',
+          'coroutines/unlisted_test.cpp'),
     objects: world_objects, cpp_args: test_args, override_options: test_units,
     dependencies: [node_world, muster_runtime, instrumented_gtest, gmock, threads]),
   protocol: 'gtest', suite: 'node')

@@ -98,6 +98,7 @@ TEST_P(AwaitedAsks, EndOnceIfTheyAreCancelledAheadOfTheirReply) {
 }
 
 TEST_P(AwaitedAsks, FailForAFrozenMemberOnlyWithTheirOption) {
+    world->run_for(3s); // the heartbeats begin
     world->pause(0, 1s);
     spawn(prepare("patient"));
     spawn(prepare("hasty", 100s, {.fail_if_suspected = true}));
