@@ -14,6 +14,7 @@ test('store', executable('muster-store-tests',
 # postgres.py runs it.
 executable('muster-postgres-tests',
   files('postgres_burst_test.cpp', 'postgres_partitions_test.cpp', 'postgres_queue_test.cpp',
-        'postgres_sweeping_test.cpp', 'postgres_test.cpp', 'postgres_upgrade_test.cpp'),
+        'postgres_small_commits_test.cpp', 'postgres_sweeping_test.cpp', 'postgres_test.cpp',
+        'postgres_upgrade_test.cpp'),
   objects: store_objects, link_whole: common_store_tests, cpp_args: test_args, override_options: test_units,
     dependencies: [store_test_dependencies, muster_sim_world])

@@ -236,6 +236,21 @@ TEST_F(Postgres, ACommitThatNoStandbyConfirmsIsNotAcknowledged) {
     configure("synchronous_standby_names", "");
 }
 
+TEST_F(Postgres, ASmallCommitWhoseWaitForAStandbyIsCancelledWaitsAgain) {
+    const std::string waiting = " FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
+    configure("synchronous_standby_names", "absent");
+    std::uint64_t version = 2;
+    Later<void> save = start_save(*store, owner(1), version, "x");
+    eventually([&] { // the checkpointer applies the setting a little later
+        if (save.is_ready()) save = start_save(*store, owner(1), ++version, "x");
+        return site.sql("SELECT count(pg_cancel_backend(pid))" + waiting) == "1";
+    });
+    eventually([&] { return save.is_ready() || store->database_reconnects()->load() == 1; });
+    EXPECT_FALSE(save.is_ready());
+    configure("synchronous_standby_names", "");
+    EXPECT_THAT(save.get(), Succeeds());
+}
+
 TEST_F(Postgres, AnAbandonedWaitForAStandbyIsCancelled) {
     configure("synchronous_standby_names", "absent");
     const auto hasty = site.open_with({.call = 1s, .silence = 300ms});
