@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // One end of a link on plain TCP sockets, with the commands of commands.hpp.
 //
-//     tcp_end HOST:PORT
+//     tcp_end HOST:PORT [tls]
 //
 // A stream has a connection of its own. The asks to a target share another one, which the first ask opens.
 // An ask is a run of filler bytes and a last byte that marks its end. The reply is one byte.
+// With `tls` at both ends the asks are encrypted, and there are no streams.
 #include <algorithm>
 #include <arpa/inet.h>
 #include <deque>
@@ -16,6 +17,7 @@
 #include <thread>
 #include <unistd.h>
 
+#include "../plain_tls.hpp"
 #include "commands.hpp"
 
 namespace muster::bench::links {
@@ -42,10 +44,36 @@ int open_socket(const std::string& host_port, int (*attach)(int, const sockaddr*
     return opened;
 }
 
+/// Closes its socket. Without a `context` it has no TLS.
+class Connection {
+public:
+    Connection(int socket, const TlsContext& context, int (*side)(SSL*)) : socket_(socket) {
+        if (context) tls_.emplace(context, socket, side);
+    }
+    Connection(const Connection&) = delete;
+    Connection& operator=(const Connection&) = delete;
+    ~Connection() { close(socket_); }
+
+    int socket() const { return socket_; }
+    ssize_t receive(std::span<char> room) {
+        return tls_ ? static_cast<ssize_t>(tls_->read(room)) : recv(socket_, room.data(), room.size(), 0);
+    }
+    /// With TLS it blocks until all is sent.
+    ssize_t send(std::span<const char> bytes, int flags = 0) {
+        if (!tls_) return ::send(socket_, bytes.data(), bytes.size(), flags | MSG_NOSIGNAL);
+        tls_->write(bytes);
+        return std::ssize(bytes);
+    }
+
+private:
+    int socket_;
+    std::optional<TlsStream> tls_;
+};
+
 /// Has a thread for each connection, and must live as long as the process.
 class Server {
 public:
-    explicit Server(const std::string& host_port) {
+    Server(const std::string& host_port, const TlsContext& tls) : tls_(tls) {
         const int listener = open_socket(host_port, bind);
         require(listen(listener, SOMAXCONN), "listen");
         std::thread{[this, listener] {
@@ -61,21 +89,22 @@ public:
     }
 
 private:
-    void serve(int connection) {
+    void serve(int socket) {
+        Connection connection{socket, tls_, SSL_accept};
         std::string buffer(buffer_bytes, filler);
         for (;;) {
-            const ssize_t size = recv(connection, buffer.data(), buffer.size(), 0);
+            const ssize_t size = connection.receive(buffer);
             if (size <= 0) break;
             const std::string_view got(buffer.data(), size);
             for (auto at = got.find(end_of_ask); at != std::string_view::npos;
                  at = got.find(end_of_ask, at + 1))
-                require(send(connection, &filler, 1, MSG_NOSIGNAL), "send");
+                require(connection.send({&filler, 1}), "send");
             const std::scoped_lock lock{mutex_};
             arrivals_.add(got.size());
         }
-        close(connection);
     }
 
+    const TlsContext& tls_;
     std::mutex mutex_;
     Arrivals arrivals_;
 };
@@ -83,12 +112,7 @@ private:
 /// Sends each ask on time, whether or not the earlier ones have their replies.
 class Asker {
 public:
-    explicit Asker(std::string target) : target_(std::move(target)) {}
-    Asker(const Asker&) = delete;
-    Asker& operator=(const Asker&) = delete;
-    ~Asker() {
-        if (connection_ >= 0) close(connection_);
-    }
+    Asker(std::string target, const TlsContext& tls) : target_(std::move(target)), tls_(tls) {}
 
     const std::string& target() const { return target_; }
 
@@ -104,7 +128,7 @@ public:
                 unsent_.emplace_back(ask);
                 due = ++started < asks.count ? due + ask_interval : Clock::time_point::max();
             }
-            if (connection_ < 0) connection_ = open_socket(target_, connect);
+            if (!connection_) connection_.emplace(open_socket(target_, connect), tls_, SSL_connect);
             const int events = wait_until(due);
             if ((events & POLLOUT) != 0) send_some();
             if ((events & ~POLLOUT) != 0) receive_reply(asks);
@@ -113,7 +137,8 @@ public:
 
 private:
     int wait_until(Clock::time_point due) const {
-        pollfd watched{connection_, static_cast<short>(unsent_.empty() ? POLLIN : POLLIN | POLLOUT), 0};
+        pollfd watched{connection_->socket(), static_cast<short>(unsent_.empty() ? POLLIN : POLLIN | POLLOUT),
+                       0};
         const timespec timeout{
             0, std::clamp<std::chrono::nanoseconds>(due - Clock::now(), {}, ask_interval).count()};
         require(ppoll(&watched, 1, &timeout, nullptr), "ppoll");
@@ -122,7 +147,7 @@ private:
 
     void send_some() {
         std::string_view& rest = unsent_.front();
-        const ssize_t size = send(connection_, rest.data(), rest.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+        const ssize_t size = connection_->send(rest, MSG_DONTWAIT);
         if (size < 0 && errno == EAGAIN) return;
         rest.remove_prefix(require(size, "send"));
         if (rest.empty()) unsent_.pop_front();
@@ -130,7 +155,7 @@ private:
 
     void receive_reply(Asks& asks) {
         char reply = 0;
-        if (require(recv(connection_, &reply, 1, 0), "recv") == 0)
+        if (require(connection_->receive({&reply, 1}), "recv") == 0)
             fail(target_ + " has closed the connection");
         if (const auto time = Clock::now() - awaited_.front(); time <= asks.timeout)
             asks.add_reply(time);
@@ -140,7 +165,8 @@ private:
     }
 
     std::string target_;
-    int connection_ = -1;
+    const TlsContext& tls_;
+    std::optional<Connection> connection_;
     std::deque<Clock::time_point> awaited_;
     std::deque<std::string_view> unsent_;
 };
@@ -151,14 +177,14 @@ private:
     for (;;) require(send(connection, message.data(), message.size(), MSG_NOSIGNAL), "send");
 }
 
-void obey(Command command, Server& server, std::optional<Asker>& asker) {
+void obey(Command command, const TlsContext& tls, Server& server, std::optional<Asker>& asker) {
     const std::string name = command.next();
     if (name == "status") {
         report(server.status());
     } else if (name == "target") {
-        asker.emplace(command.next());
+        asker.emplace(command.next(), tls);
         report();
-    } else if (name == "stream" && asker) {
+    } else if (name == "stream" && asker && !tls) {
         command.next(); // a socket has only one kind of recipient
         std::thread{stream, asker->target(), command.next<std::size_t>()}.detach();
         report();
@@ -176,10 +202,13 @@ void obey(Command command, Server& server, std::optional<Asker>& asker) {
 
 int main(int argc, char** argv) {
     using namespace muster::bench::links;
-    if (argc != 2) fail("usage: tcp_end HOST:PORT");
-    Server server{argv[1]};
+    const bool has_tls = argc == 3 && std::string_view{argv[2]} == "tls";
+    if (argc != 2 && !has_tls) fail("usage: tcp_end HOST:PORT [tls]");
+    const auto tls =
+        has_tls ? muster::bench::make_tls_context() : muster::bench::TlsContext{nullptr, SSL_CTX_free};
+    Server server{argv[1], tls};
     std::optional<Asker> asker;
     report();
-    for (std::string line; std::getline(std::cin, line);) obey(Command{line}, server, asker);
+    for (std::string line; std::getline(std::cin, line);) obey(Command{line}, tls, server, asker);
     std::_Exit(EXIT_SUCCESS);
 }

@@ -40,8 +40,9 @@ class Ends:
         """Ends the set-up. From now on the line loses packets, and counts how late it is."""
         self.network.line.call("begin", self.network.link.loss_percent, self.seed)
 
-    def sockets(self, port: int = _SOCKET_PORT) -> Pair:
-        pair = Pair(*(self.network.start(host, f"the socket on {host}", [str(self.build / TCP_END), f"{host}:{port}"])
+    def sockets(self, port: int = _SOCKET_PORT, has_tls: bool = False) -> Pair:
+        program_file, flags = str(self.build / TCP_END), ["tls"] if has_tls else []
+        pair = Pair(*(self.network.start(host, f"the socket on {host}", [program_file, f"{host}:{port}", *flags])
                       for host in (NEAR, FAR)))
         for program in pair:
             program.read()

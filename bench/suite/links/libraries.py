@@ -35,7 +35,7 @@ def _ninja_file(place: Path, compiler: list[str], programs: Sequence[str]) -> st
     archives = [] if is_shared else sorted(binaries.glob("libmuster*.a"))
     if not is_shared and binaries / f"lib{_PACKAGE}.a" not in archives:
         raise Unusable(f"{binaries} has no lib{_PACKAGE}; build the target `library`")
-    common = [*_pkg_config(place, "--cflags", "--libs", "fmt"), "-pthread"]
+    common = [*_pkg_config(place, "--cflags", "--libs", "fmt", "openssl"), "-pthread"]
     own = [*_pkg_config(place, "--cflags", "--libs", *([] if is_shared else ["--static"]), _PACKAGE),
            # Unlike RUNPATH, RPATH outranks LD_LIBRARY_PATH, which could give both ends the same library.
            f"-Wl,--disable-new-dtags,-rpath,{binaries}"]

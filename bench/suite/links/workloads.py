@@ -132,7 +132,7 @@ def first_ask(ends: Ends) -> Run:
         time.sleep(_GOSSIP_IDLE_SECONDS)
         ports = (port for port, member in members.items() if not member.is_connected_to(NEAR))
     else:
-        sender = ends.sockets(_SPARE_PORT).sender
+        sender = ends.sockets(_SPARE_PORT, has_tls=True).sender
         ports = (_SPARE_PORT for _ in range(_FIRST_ASKS))
     ends.begin()
     times = []
