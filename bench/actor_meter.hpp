@@ -10,6 +10,7 @@
 #include <map>
 #include <optional>
 #include <sys/prctl.h>
+#include <sys/ptrace.h>
 #include <thread>
 #include <type_traits>
 
@@ -49,6 +50,7 @@ struct Meter {
     std::array<std::atomic<std::uint16_t>, nodes_max> ports; ///< of a receiver with several nodes
     std::atomic<pid_t> loop_thread;                          ///< the receiver's I/O loop; 0: not timed
     std::atomic<double> receive_seconds_max; ///< the slowest registration of a handler; 0: not timed
+    std::atomic<pid_t> traced_thread;        ///< whose system calls are counted after the window; 0: none
     std::atomic<pid_t> sender_pid, receiver_pid;
     std::atomic<std::size_t> samples;
     std::array<std::atomic<float>, 1 << 21> latencies; ///< seconds
@@ -102,7 +104,35 @@ struct Reading {
     std::map<std::string, double> io_loops_cpu;
 };
 
-inline void print_window(const Meter& meter, const Reading& from, const Reading& to) {
+/// Stops Meter::traced_thread at each of its system calls, which slows it, and returns the calls per message.
+inline double count_system_calls(std::string_view program, const Meter& meter, double seconds) {
+    const pid_t thread = meter.traced_thread;
+    const auto trace = [&](auto request, long data = 0) {
+        if (ptrace(request, thread, nullptr, data) != 0)
+            fail(program, fmt::format("ptrace: {}", std::strerror(errno)));
+    };
+    const auto stops_at_a_call = [&] {
+        int status = 0;
+        if (waitpid(thread, &status, __WALL) != thread || !WIFSTOPPED(status))
+            fail(program, "one of the processes failed");
+        return WSTOPSIG(status) == (SIGTRAP | 0x80);
+    };
+    trace(PTRACE_SEIZE, PTRACE_O_TRACESYSGOOD);
+    trace(PTRACE_INTERRUPT);
+    stops_at_a_call();
+    const std::uint64_t before = meter.handled();
+    double stops = 0;
+    for (const double end = seconds_now() + seconds; seconds_now() < end || meter.handled() == before;) {
+        trace(PTRACE_SYSCALL);
+        if (stops_at_a_call()) ++stops;
+    }
+    const auto messages = static_cast<double>(meter.handled() - before);
+    trace(PTRACE_DETACH);
+    return stops / 2 / messages; // a call stops at its entry and at its exit
+}
+
+inline void print_window(const Meter& meter, const Reading& from, const Reading& to,
+                         std::optional<double> system_calls) {
     const auto count = static_cast<double>(to.handled - from.handled);
     const double sender_ns = (to.sender_cpu - from.sender_cpu) * 1e9 / count;
     const double receiver_ns = (to.receiver_cpu - from.receiver_cpu) * 1e9 / count;
@@ -125,6 +155,7 @@ inline void print_window(const Meter& meter, const Reading& from, const Reading&
     }
     if (meter.receive_seconds_max > 0)
         fmt::print(R"(,"receive_ms_max":{:.3f})", meter.receive_seconds_max * 1e3);
+    if (system_calls) fmt::print(R"(,"system_calls_per_msg":{:.3f})", *system_calls);
     fmt::print("}}\n");
 }
 
@@ -156,9 +187,12 @@ void measure(std::string_view program, const Workload& workload, Receive receive
     const Reading to{program, meter};
     // With one ask in flight, a lost reply stops the count, and its timeout may come after the window.
     if (workload.asks == 1) processes.wait_for([&] { return meter.handled() != to.handled; });
+    std::optional<double> system_calls;
+    if (meter.traced_thread != 0)
+        system_calls = count_system_calls(program, meter, to.seconds - from.seconds);
     if (waitpid(-1, nullptr, WNOHANG) != 0) fail(program, "one of the processes failed");
     if (to.samples > meter.latencies.size()) fail(program, "too many latency samples; lower window_ms");
-    print_window(meter, from, to);
+    print_window(meter, from, to, system_calls);
     // Otherwise the process that is killed last may report that its peer has gone.
     for (const pid_t pid : {meter.sender_pid.load(), meter.receiver_pid.load()})
         if (pid != 0) kill(pid, SIGSTOP);

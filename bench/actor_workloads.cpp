@@ -8,9 +8,13 @@
 // api=struct: a TypedNode with a struct that has a manifest. There, coroutine=1 makes handlers coroutines,
 // and suspend=1 makes each call of them suspend once.
 // await=1: a coroutine on the sender's loop awaits each async_tell. With api=actor, zero_copy=1 then sends a
-// zero_copy_tell. With api=struct and coroutine=1, asks=1 awaits one async_ask at a time instead, and each
-// handler returns its reply. Workload, Wiring and NodeSetup have the other options.
+// zero_copy_tell. With api=struct, asks=N makes N coroutines await one async_ask at a time instead, and each
+// handler returns its reply.
+// members=N: tell_members to N processes, each time when all have the previous tell. A message is one copy,
+// and the receiver's figures are those of the first process. Workload, Wiring and NodeSetup have the other
+// options.
 #include "actor_node.hpp"
+#include "steps.hpp"
 
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/post.hpp>
@@ -48,6 +52,7 @@ struct Setup : bench::NodeSetup {
     Setup(std::string_view name, const bench::Options& options)
         : NodeSetup(name, options), api(options.text("api", "actor")),
           nodes(bench::BoundedNumber{name, options}("nodes", 1, 1, Meter::nodes_max)),
+          members(bench::BoundedNumber{name, options}("members", 0, 0, Meter::threads_max)),
           awaits(options.number("await", 0) != 0), is_zero_copy(options.number("zero_copy", 0) != 0),
           has_coroutine_handlers(options.number("coroutine", 0) != 0),
           suspends(options.number("suspend", 0) != 0) {
@@ -59,8 +64,10 @@ struct Setup : bench::NodeSetup {
         if (workload.actors < nodes) bench::fail(program, "use at least as many actors as nodes");
         if (awaits && (workload.rate != 0 || workload.threads != 1 || in_flight_max != 0))
             bench::fail(program, "use await without rate, threads and in_flight");
-        if (awaits && workload.asks != 0 && (workload.asks != 1 || !has_coroutine_handlers))
-            bench::fail(program, "await with asks needs asks=1 and coroutine=1");
+        if (awaits && workload.asks != 0 && api != "struct")
+            bench::fail(program, "await with asks needs api=struct");
+        if (members != 0 && (awaits || workload.asks != 0 || workload.actors != 1 || workers != 0))
+            bench::fail(program, "use members without await, asks, actors and workers");
         if (is_zero_copy && (!awaits || api != "actor"))
             bench::fail(program, "zero_copy needs await=1 and api=actor");
         if (has_coroutine_handlers && api != "struct") bench::fail(program, "coroutine needs api=struct");
@@ -70,6 +77,7 @@ struct Setup : bench::NodeSetup {
 
     std::string api;
     std::size_t nodes; ///< actor i is on node i % nodes
+    std::size_t members;
     bool awaits;
     bool is_zero_copy;
     bool has_coroutine_handlers;
@@ -149,6 +157,8 @@ private:
             auto& node = nodes_[actor % nodes_.size()];
             bench::Tally& tally = meter_.tallies[setup_.thread_of(actor)];
             if (setup_.has_coroutine_handlers) return receive_in_coroutine(setup_, typed, path, tally);
+            if (setup_.api == "struct" && setup_.workload.asks != 0)
+                return typed.receive<Payment>(path, [](const Payment& payment) { return payment; });
             if (setup_.api == "struct")
                 return typed.receive<Payment>(path, [&tally](const Payment&) { tally.add(); });
             if (setup_.workers != 0)
@@ -173,6 +183,32 @@ private:
     std::size_t nodes_up_ = 0;
 };
 
+constexpr const char* member_path = "/user/news";
+
+/// Runs the first receiver of tell_members, and forks the others.
+void run_members(const Setup& setup, Meter& meter, bench::Countdown& arrivals) {
+    const auto run = [&](std::size_t index) {
+        while (index != 0 && meter.port == 0) usleep(1000);
+        const auto runtime = setup.checked(make_runtime(setup.backend));
+        auto node = setup.checked(ClusterRemoteAdapter::start(*runtime, Setup::config({}, setup.wiring)));
+        const auto count = [&](const Delivery&) {
+            meter.tallies[index].add();
+            arrivals.finish_one();
+        };
+        setup.checked(node.receive(member_path, count)).detach();
+        node.join(index == 0 ? node.address() : bench::loopback_node(meter.port));
+        if (index == 0) node.on_member_up([&] { meter.port = meter.ports[0] = *node.address().port; });
+        runtime->run();
+    };
+    bench::Processes others{setup.program};
+    for (std::size_t index = 1; index < setup.members; ++index)
+        others.fork_one([&] {
+            prctl(PR_SET_PDEATHSIG, SIGKILL);
+            run(index);
+        });
+    run(0);
+}
+
 /// The sending member.
 class Sender {
 public:
@@ -187,11 +223,16 @@ public:
         clients_ = setup.addresses(std::array{node_.address()}, client_prefix);
     }
 
-    [[noreturn]] void run() {
+    [[noreturn]] void run(bench::Countdown& arrivals) {
         runtime_->start_thread();
         node_.async_up(boost::asio::use_future).get().value();
-        if (setup_.awaits && setup_.workload.asks != 0)
-            co_spawn(runtime_->executor(), await_asks(), boost::asio::use_future).get();
+        if (setup_.members != 0) tell_members_forever(arrivals);
+        if (setup_.awaits && setup_.workload.asks != 0) {
+            std::vector<std::future<void>> askers;
+            for (std::size_t i = 0; i < setup_.workload.asks; ++i)
+                askers.push_back(co_spawn(runtime_->executor(), await_asks(), boost::asio::use_future));
+            askers.front().get();
+        }
         if (setup_.awaits) await_tells();
         if (setup_.workload.asks != 0) {
             runtime_->post([this] {
@@ -234,12 +275,27 @@ private:
         });
     }
 
+    [[noreturn]] void tell_members_forever(bench::Countdown& arrivals) {
+        setup_.checked(node_.receive(member_path, [](const Delivery&) {})).detach(); // it tells itself, too
+        while (node_.snapshot().available_members().size() <= setup_.members) usleep(1000);
+        runtime_->post([this] { meter_.traced_thread = gettid(); });
+        model_.payload = asks_.next().payload;
+        const auto tell_all = [this] {
+            if (node_.tell_members(member_path, model_) != setup_.members + 1)
+                bench::fail(setup_.program, "a tell to a member was refused");
+        };
+        for (;;) {
+            arrivals.add(setup_.members - 1);
+            arrivals.run(1, [&](std::uint64_t) { runtime_->post(tell_all); });
+        }
+    }
+
     /// Never returns.
     boost::asio::awaitable<void> await_asks() {
         TypedNode typed = make_typed(node_);
-        Payment payment;
-        for (bench::Traffic traffic{setup_.workload, 0};; ++payment.id) {
-            const ActorAddress& to = accounts_[traffic.next().recipient];
+        for (Payment payment;;) {
+            payment.id = ++asked_;
+            const ActorAddress& to = accounts_[asks_.next().recipient];
             const auto reply = co_await typed.async_ask<Payment>(to, payment, 2s, boost::asio::use_awaitable);
             if (!reply) bench::fail(setup_.program, reply.error().message());
             if (reply->id != payment.id) bench::fail(setup_.program, "a reply belongs to another ask");
@@ -291,6 +347,7 @@ private:
     const std::unique_ptr<net::Runtime> runtime_;
     ClusterRemoteAdapter node_;
     bench::Traffic asks_;
+    std::uint64_t asked_ = 0;
     Tell model_{.manifest = "transfer"};
     std::vector<ActorAddress> accounts_;
     std::vector<ActorAddress> clients_;
@@ -301,7 +358,11 @@ private:
 int main(int argc, char** argv) {
     constexpr std::string_view program = "actor_workloads";
     const Setup setup{program, bench::Options{program, argc, argv}};
-    bench::measure(
-        program, setup.workload, [&](Meter& meter) { Receiver(setup, meter).run(); },
-        [&](Meter& meter) { Sender(setup, meter).run(); });
+    auto& arrivals = bench::shared_by_all<bench::Countdown>(program);
+    const auto receive = [&](Meter& meter) {
+        if (setup.members != 0) return run_members(setup, meter, arrivals);
+        Receiver(setup, meter).run();
+    };
+    bench::measure(program, setup.workload, receive,
+                   [&](Meter& meter) { Sender(setup, meter).run(arrivals); });
 }

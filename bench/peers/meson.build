@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # Other libraries under the same workload, for bench/run. A library that is not installed has no peer: bench/run says so.
+executable('peer_openssl', files('openssl.cpp'), dependencies: [openssl, fmt])
 zeromq = dependency('libzmq', required: false)
 if zeromq.found()
-  executable('peer_zeromq', files('zeromq.cpp'), dependencies: [zeromq, fmt, threads])
+  executable('peer_zeromq', files('zeromq.cpp'), dependencies: [zeromq, boost, fmt, threads])
 endif
 go = find_program('go', required: false)
 go_path = '/usr/share/gocode'
