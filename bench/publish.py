@@ -5,8 +5,9 @@ performance.md and the README, between <!-- bench: NAME --> and <!-- bench: end 
 
     bench/publish.py bench-results/*.json
 
-A result replaces only that of its own benchmark. Results that no page shows are skipped. Nothing is written if one
-comes from a --quick run or a run with --baseline, or if one of its programs failed.
+A result replaces only that of its own benchmark. One of --workload or --situation replaces only its own rows, and the
+others stay in a table with their own commit. Results that no page shows are skipped. Nothing is written if one comes
+from a --quick run or a run with --baseline, or if one of its programs failed.
 The benchmarks of clusters may have marks in place of figures."""
 
 import argparse
@@ -18,7 +19,8 @@ from typing import Any, Callable, Iterable
 ROOT = Path(__file__).resolve().parent.parent
 sys.dont_write_bytecode = True
 
-from suite import builds, clusters, durable, headline, instructions, links, markdown, messages, removal  # noqa: E402
+from suite import builds, clusters, durable, headline, instructions, links, markdown, members, messages  # noqa: E402
+from suite import removal, series  # noqa: E402
 from suite.clusters import google_benchmark, report  # noqa: E402
 from suite.links import report as link_report  # noqa: E402
 
@@ -30,8 +32,8 @@ PUBLISHED = "bench/published"
 # The blocks of performance.md, which have the names of their benchmarks.
 BLOCKS: dict[str, Callable[[Result], str]] = {
     clusters.DETECTION: report.detection_details, clusters.NAME: report.details, removal.NAME: removal.details,
-    messages.NAME: messages.details, links.NAME: link_report.published, durable.NAME: durable.details,
-    instructions.NAME: instructions.sums}
+    messages.NAME: messages.details, messages.ENCRYPTED: messages.details, members.NAME: members.details,
+    links.NAME: link_report.published, durable.NAME: durable.details, instructions.NAME: instructions.sums}
 _UNMEASURED = "Not measured yet."
 
 
@@ -68,8 +70,9 @@ def read(paths: Iterable[Path]) -> dict[str, Result]:
 def pages(root: Path, results: dict[str, Result]) -> dict[Path, str]:
     readme, performance = ((root / page).read_text(encoding="utf-8") for page in (README, PERFORMANCE))
     for name, render in BLOCKS.items():
-        content = f"{render(results[name])}\n\n{builds.provenance(results[name])}" if name in results else _UNMEASURED
-        performance = markdown.replace_block(performance, name, content)
+        parts = series.parts(results[name]) if name in results else []
+        content = "\n\n".join(f"{render(part)}\n\n{builds.provenance(part)}" for part in parts)
+        performance = markdown.replace_block(performance, name, content or _UNMEASURED)
     return {root / README: markdown.replace_block(readme, "headline", headline.figures(results) or _UNMEASURED),
             root / PERFORMANCE: performance}
 
@@ -80,7 +83,10 @@ def main() -> int:
     parser.add_argument("--root", type=Path, default=ROOT, metavar="DIRECTORY", help="the checkout to update")
     options = parser.parse_args()
     folder, given = options.root / PUBLISHED, read(options.results)
-    files = pages(options.root, read(path for path in folder.glob("*.json") if path.stem not in given) | given)
+    partial = {name for name, result in given.items() if result.get("is_partial")}
+    kept = read(path for path in folder.glob("*.json") if path.stem in partial or path.stem not in given)
+    given |= {name: series.completed(given[name], kept[name]) for name in partial & set(kept)}
+    files = pages(options.root, kept | given)
     files |= {folder / f"{name}.json": json.dumps(result, indent=1) + "\n" for name, result in given.items()}
     folder.mkdir(parents=True, exist_ok=True)
     for path, text in files.items():

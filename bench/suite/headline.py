@@ -54,22 +54,30 @@ def _of_clusters(result: Result) -> Iterator[Row]:
     yield row(f"Updates that reach {_NODES} nodes", updates.NAME, "per_s", BROADCASTS, f"{MEMBERLIST}'s broadcasts")
 
 
-def _of_messages(result: Result) -> Iterator[Row]:
-    def rates(case: str, side: str) -> list[float]:
-        return series.values(result, case, side, "msgs_per_s")
+_MESSAGE_ROWS = {
+    messages.NAME: (("Tells to plain handlers", messages.STREAM, messages.PLAIN),
+                    ("Tells to coroutines", messages.STREAM, messages.COROUTINE),
+                    ("Tells to coroutines that suspend", messages.SUSPENDING, messages.COROUTINE),
+                    ("Round trip of an ask", messages.ROUND_TRIP, messages.COROUTINE),
+                    ("Asks, 256 in flight", messages.MANY_ASKS, messages.PLAIN)),
+    messages.ENCRYPTED: (("Tells with TLS", messages.STREAM, messages.PLAIN),
+                         ("Asks with TLS, 256 in flight", messages.MANY_ASKS, messages.PLAIN))}
 
-    peer = rates(messages.STREAM, messages.ZEROMQ)
-    for title, way in (("plain handlers", messages.PLAIN), ("coroutines", messages.COROUTINE),
-                       ("coroutines that suspend", messages.SUSPENDING)):
-        yield _row(f"Tells to {title}", rates(messages.STREAM, way), messages.ZEROMQ, peer, "/s")
-    own, peer = ([1e6 / rate for rate in rates(messages.ROUND_TRIP, side)]
-                 for side in (messages.COROUTINE, messages.ZEROMQ))
-    yield _row("Round trip of an ask", own, messages.ZEROMQ, peer, " µs")
+
+def _of_messages(result: Result) -> Iterator[Row]:
+    zeromq = messages.ZEROMQ_SIDE[result["question"]]
+    for title, case, way in _MESSAGE_ROWS[result["question"]]:
+        own, peer = (series.values(result, case, side, "msgs_per_s") for side in (way, zeromq))
+        if own and case == messages.ROUND_TRIP:
+            yield _row(title, [1e6 / rate for rate in own], zeromq, [1e6 / rate for rate in peer], " µs")
+        elif own:
+            yield _row(title, own, zeromq, peer, "/s")
 
 
 def _of_links(result: Result) -> Iterator[Row]:
     own, plain = (link_report.values(result, "beside", _LAN_ROUND_TRIP_MS, side) for side in (links.MUSTER, links.TCP))
-    yield _row("Ask on a full 100 Mbit/s link", own, links.TCP, plain, TIME)
+    if own:
+        yield _row("Ask on a full 100 Mbit/s link", own, links.TCP, plain, TIME)
 
 
 def _of_durable(result: Result) -> Iterator[Row]:
@@ -79,12 +87,12 @@ def _of_durable(result: Result) -> Iterator[Row]:
 
 
 _ROWS = {clusters.DETECTION: _of_detection, clusters.NAME: _of_clusters, messages.NAME: _of_messages,
-         links.NAME: _of_links, durable.NAME: _of_durable}
+         messages.ENCRYPTED: _of_messages, links.NAME: _of_links, durable.NAME: _of_durable}
 
 
 def _trials(result: Result) -> list[int]:
     if result["question"] not in clusters.TITLES:
-        return [result["method"]["rounds"]]
+        return [part["method"]["rounds"] for part in series.parts(result)]
     return [outcome["figures"]["samples"] for run in result["runs"] if run["nodes"] == _NODES
             for name, outcome in run["measurements"].items()
             if name in (suspicions.SUSPICION, freezes.REMOVAL, changes.JOINS) and "figures" in outcome]

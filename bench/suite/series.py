@@ -58,9 +58,21 @@ def measure(cells: Cells, rounds: int, say: Callable[[str], None]) -> Result:
     return {"runs": runs, "repeated": list(repeated.values()), "failed": failed}
 
 
+def parts(result: Result) -> list[Result]:
+    """The result itself, and then the earlier ones whose other cases it has kept. Each case is in only one."""
+    return [{key: value for key, value in result.items() if key != "earlier"}, *result.get("earlier", [])]
+
+
+def completed(partial: Result, earlier: Result) -> Result:
+    """`partial` with the cases of `earlier` that it lacks, which keep their method, build and machine."""
+    kept = ({**part, "runs": {case: sides for case, sides in part["runs"].items() if case not in partial["runs"]}}
+            for part in parts(earlier))
+    return {**partial, "earlier": [part for part in kept if part["runs"]]}
+
+
 def values(result: Result, case: str, side: str, key: str) -> list[float]:
     """One for each round. Empty if the cell was not measured."""
-    return [run[key] for run in result["runs"].get(case, {}).get(side, [])]
+    return [run[key] for part in parts(result) for run in part["runs"].get(case, {}).get(side, [])]
 
 
 def notes(result: Result) -> list[str]:

@@ -103,11 +103,13 @@ class Tables(unittest.TestCase):
         found['runs']['leave, 30 ms'][MUSTER][2]['lost_states'] = 7
         self.assertIn('in a leave | 30 ms | muster | 0 | 7 | 0 |', report.details(found))
 
-    def publish(self, found):
+    def setUp(self):
         self.root = temporary_folder(self)
         (self.root / 'src/doc').mkdir(parents=True)
         for page in ('README.md', 'src/doc/performance.md'):
             shutil.copy(ROOT / page, self.root / page)
+
+    def publish(self, found):
         (self.root / 'links.json').write_text(json.dumps(found))
         return tool('publish.py', '--root', self.root, self.root / 'links.json').stderr
 
@@ -115,8 +117,15 @@ class Tables(unittest.TestCase):
         self.assertEqual(self.publish(result()), '')
         self.assertIn('| 0.20 ms | plain TCP: 0.40 ms |', (self.root / 'README.md').read_text('utf-8'))
 
-    def test_a_part_of_the_table_is_not_published(self):
-        for part in (result(round_trips=[30]), result(situations=PUBLISHED[1:])):
+    def test_one_situation_replaces_only_its_own_rows(self):
+        self.publish(result())
+        self.assertEqual(self.publish(result(lambda *_: {'value': 7, 'line': {'late_ms': 0}}, ['first'])), '')
+        page = (self.root / 'src/doc/performance.md').read_text('utf-8')
+        self.assertEqual((page.count('| First ask to a member'), page.count('| 7.0 ms (7.0 to 7.0) |\n')), (2, 2))
+        self.assertEqual(page.count('| Stream to a handler |'), 2)
+
+    def test_other_cases_are_not_published(self):
+        for part in (result(round_trips=[30]), result(situations=['large'])):
             self.assertIn('the page shows other cases', self.publish(part))
 
     def test_a_rate_that_the_host_missed_is_not_published(self):
@@ -129,6 +138,10 @@ class Programs(unittest.TestCase):
     def test_the_line_delays_both_directions(self):
         with open_network(BUILD, Link(200, 100)) as network:
             self.assertGreaterEqual(min(Ends(network, BUILD).pair().sender.call('asks', 5, 1, 60_000)['ms']), 200)
+
+    def test_the_first_ask_of_plain_tcp_includes_a_handshake_of_tls(self):
+        with open_network(BUILD, Link(50, 100)) as network:
+            self.assertGreaterEqual(min(workloads.first_ask(Ends(network, BUILD))['ms']), 3 * 50)
 
     def test_the_line_limits_the_rate_and_its_queue(self):
         with open_network(BUILD, Link(2, 1)) as network:

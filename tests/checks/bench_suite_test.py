@@ -69,12 +69,13 @@ class Suite(unittest.TestCase):
         self.assertFalse((self.root / publish.PUBLISHED).exists())
 
     def measure_messages(self, *arguments, asking='rate=4e4', has_peer=True, status=0):
-        own, peer = messages.TARGETS
+        own, peer, openssl = messages.TARGETS
+        self.program(openssl, 'rate=9e6; ' + REPORT.replace('250', '50,"version":"3.9.1"'))
         self.program(own, f'case "$*" in *asks=1*) {asking};; *suspend=1*) rate=567890;; *coroutine=1*) rate=1e6;; '
                           '*zero_copy=1*) rate=2000;; *) rate=4e6;; esac\n' + REPORT)
         if has_peer:
-            self.program(peer, 'case "$*" in *pingpong*pin=0*) rate=2e4;; *pin=0*queue=*) rate=3000;; *) rate=10;; '
-                               'esac\n' + REPORT.replace('250', '500'))
+            self.program(peer, 'case "$*" in *asks=*pin=0*) rate=2e4;; *suspend=1*) rate=700;; '
+                               '*pin=0*queue=*) rate=3000;; *) rate=10;; esac\n' + REPORT.replace('250', '500'))
         done = self.tool('run', '--only=messages', '--rounds=2', '--build', self.root, '--out', self.root, *arguments)
         self.assertEqual(done.returncode, status, done.stderr)
 
@@ -83,8 +84,53 @@ class Suite(unittest.TestCase):
         readme, performance = self.published()
         for figures in (('1 000 000/s', '0.25 µs', '0.50'), ('2 100 MB/s', '0.25 µs'), ('3 100 MB/s', '0.50 µs')):
             self.assert_figures(performance, *figures)
-        for figures in (('suspend', '570 000/s', '3 000/s'), ('25 µs', '50 µs'), ('Medians of 2',)):
+        for figures in (('suspend', '570 000/s', '700/s'), ('25 µs', '50 µs'), ('256', '4 000 000/s', '20 000/s'),
+                        ('Medians of 2',)):
             self.assert_figures(readme, *figures)
+
+    def test_the_peers_do_the_same_work_as_muster_in_each_row(self):
+        self.measure_messages('--only=encrypted', '--quick')
+        for name in messages.TITLES:
+            for case, sides in json.loads((self.root / f'{name}.json').read_text())['runs'].items():
+                words = {side: runs[0]['words'] for side, runs in sides.items()}
+                work = {frozenset(re.findall(r'(?:payload|asks|suspend|zero_copy)=\d+', one)) for one in words.values()}
+                self.assertEqual(len(work), 1, case)
+                for side in set(sides) - {messages.OPENSSL}:
+                    self.assertEqual(bool(re.search('(tls|curve)=1', words[side])), name == messages.ENCRYPTED, case)
+
+    def test_encrypted_rows_are_published_beside_curve_with_the_version_of_openssl(self):
+        self.measure_messages('--only=encrypted', '--workload=stream')
+        self.json = self.root / 'encrypted.json'
+        readme, performance = self.published()
+        self.assert_figures(readme, 'Asks with TLS', '4 000 000/s', 'CURVE', '20 000/s')
+        self.assert_figures(performance, 'plain OpenSSL', '9 000 000/s', '0.050 µs', '0.10')
+        self.assertIn('use OpenSSL 3.9.1.', performance)
+
+    def test_tell_members_is_published_by_call_and_not_by_copy(self):
+        self.program(messages.PROGRAM, 'case "$*" in *members=32*epoll) calls=2.5;; *) calls=0.125;; esac\n'
+                     'printf \'{"msgs_per_s":64000,"sender_cpu_ns":5000,"system_calls_per_msg":%s}\' $calls')
+        self.tool('run', '--only=members', '--rounds=2', '--build', self.root, '--out', self.root)
+        self.json = self.root / 'members.json'
+        performance = self.published()[1]
+        for backend, calls in (('io_uring', '4.0'), ('epoll', '80')):
+            self.assert_figures(performance, backend, '2 000/s', '160 µs', calls)
+
+    def test_some_rows_replace_only_themselves_and_the_others_keep_their_commit(self):
+        def publish_as(commit, *arguments, asking):
+            self.measure_messages(*arguments, asking=asking)
+            result = json.loads(self.json.read_text())
+            self.json.write_text(json.dumps({**result, 'build': {**ORIGIN['build'], 'commit': commit}}))
+            readme, performance = self.published()
+            return readme, performance, re.findall(r'\(commit (\w+)', performance)
+
+        publish_as('whole', asking='rate=4e4')
+        publish_as('replaced', '--workload=round-trip', asking='rate=8e4')
+        readme, performance, commits = publish_as('part', '--workload=round-trip', asking='rate=1e5')
+        self.assertEqual((commits, performance.count(messages.ROUND_TRIP)), (['part', 'whole'], 1))
+        self.assertRegex(performance, f'(?s){messages.ROUND_TRIP}.*commit part.*{messages.STREAM}.*commit whole')
+        for figures in (('10 µs', '50 µs'), ('suspend', '570 000/s')):
+            self.assert_figures(readme, *figures)
+        self.assertEqual(publish_as('next', asking='rate=4e4')[2], ['next'])
 
     def test_messages_without_zeromq_are_not_published(self):
         self.measure_messages(has_peer=False)

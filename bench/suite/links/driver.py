@@ -14,7 +14,7 @@ from ..series import Result, Run
 from . import BASELINE_RECEIVES, BASELINE_SENDS, MUSTER, NAME, TCP, TITLE, emulation
 from .ends import Ends, Libraries
 from .network import open_network
-from .situations import RATE, SITUATIONS, case_of
+from .situations import PUBLISHED, RATE, SITUATIONS, case_of
 
 ROUNDS = 3
 _QUICK_TIME_SCALE = 0.05
@@ -80,7 +80,7 @@ def measure_rounds(plan: Plan, sides: Sequence[str], run: Callable[[Job, int], R
                 say(failed[-1])
                 del runs[job]
     return {"runs": {case: {side: runs.get(cells[case, side], []) for side in sides} for case, _ in cells},
-            "repeated": [], "failed": failed}
+            "is_partial": not set(PUBLISHED) <= set(plan.situations), "repeated": [], "failed": failed}
 
 
 def measure(build: Path, plan: Plan, say: Callable[[str], None], baseline: Optional[Baseline]) -> Result:

@@ -22,7 +22,8 @@ def _sides(result: Result) -> list[str]:
 
 
 def _cases(result: Result) -> Iterator[tuple[str, float]]:
-    return ((name, time) for name in result["method"]["situations"] for time in result["method"]["round_trips_ms"])
+    return ((name, time) for name in result["method"]["situations"] for time in result["method"]["round_trips_ms"]
+            if case_of(name, time) in result["runs"])
 
 
 def _link_rate(result: Result, name: str) -> str:
@@ -76,9 +77,11 @@ def details(result: Result) -> str:
 
 
 def published(result: Result) -> str:
-    """Raises ValueError unless the result has the published cases, on a link that the host could emulate."""
-    if set(_cases(result)) != {(name, time) for name in PUBLISHED for time in ROUND_TRIPS_MS}:
-        raise ValueError("the page shows other cases; run without --situation and --round-trips")
+    """Raises ValueError unless the result has only published cases, on a link that the host could emulate."""
+    if not set(result["method"]["situations"]) <= set(PUBLISHED):
+        raise ValueError(f"the page shows other cases; use --situation only with {', '.join(PUBLISHED)}")
+    if tuple(result["method"]["round_trips_ms"]) != ROUND_TRIPS_MS:
+        raise ValueError("the page shows other cases; run without --round-trips")
     if result["emulated"]["share"] < emulation.SHARE_MIN:
         raise ValueError(f"the host did not emulate {_link_rate(result, 'stream')}; run it again on a quiet machine")
     return details(result)
