@@ -82,6 +82,14 @@ TEST_F(PostgresSmallCommits, ThatNeedMoreThanOneWriteUseTheProcedure) {
     EXPECT_EQ(ways(), fmt::format("{} procedure", prepared_way));
 }
 
+/// The front passes the server's process id on, and forwards in cleartext.
+TEST_F(PostgresSmallCommits, UseTheProcedureWhereHalfOfAPipelineCouldArrive) {
+    std::uint64_t version = 0;
+    for (const char* url : {"tls-front-url", "admin-url"})
+        EXPECT_THAT(save_now(*open_at(command(url)), owner(1), ++version, "x"), Succeeds()) << url;
+    EXPECT_EQ(ways(), "procedure procedure");
+}
+
 TEST_F(PostgresSmallCommits, LeaveNothingInTheSessionsOfPgBouncer) {
     const std::string url = command("bouncer-url");
     const auto pooled = open_at(url);
