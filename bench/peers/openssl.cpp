@@ -64,8 +64,9 @@ int main(int argc, char** argv) {
     if (exchange.asks * exchange.bytes > asked_bytes_max)
         fail(program, fmt::format("asks times payload: use at most {}", asked_bytes_max));
     const TlsContext context = make_tls_context();
+    // The read buffer keeps the size of one record. Before each record, OpenSSL 3.0 moves all unread bytes to
+    // the front, so a larger buffer would copy each byte several times.
     SSL_CTX_set_read_ahead(context.get(), 1);
-    SSL_CTX_set_default_read_buffer_len(context.get(), buffer_bytes);
     const BlockingListener listener{program};
     const int listening = listener.duplicate(options);
 
