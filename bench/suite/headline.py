@@ -3,10 +3,11 @@
 
 import functools
 import statistics
-from typing import Any, Iterator, Mapping, Sequence
+from typing import Any, Iterator, Mapping, Optional, Sequence
 
 from . import clusters, durable, links, messages, series
 from .clusters import changes, failovers, freezes, report, suspicions, updates
+from .clusters.outcomes import Outcome
 from .clusters.systems import BROADCASTS, DEFAULTS, EQUAL_PACKETS, MEMBERLIST, MUSTER, Setup
 from .links import report as link_report
 from .links.situations import TIME
@@ -25,6 +26,14 @@ def _row(title: str, own: Sequence[float], peer_name: str, peer: Sequence[float]
     return [title, figure(statistics.median(own)) + unit, f"{peer_name}: {figure(statistics.median(peer))}{unit}"]
 
 
+def _cell(outcome: Optional[Outcome], key: str) -> str:
+    """A median alone would hide full cores, and trials that did not end."""
+    if key != "p50_ms":
+        return report.cell(outcome, key)
+    missed = (outcome or {}).get("figures", {}).get("missed")
+    return report.signed_cell(outcome, key) + (f" ({missed} missed)" if missed else "")
+
+
 def _cluster_row(result: Result, title: str, measurement: str, key: str = "p50_ms", tuning: str = EQUAL_PACKETS,
                  peer_name: str = MEMBERLIST) -> Row:
     """Without a `peer_name`, memberlist has no such figure."""
@@ -32,7 +41,7 @@ def _cluster_row(result: Result, title: str, measurement: str, key: str = "p50_m
                  for setup in (Setup(MUSTER, DEFAULTS), Setup(MEMBERLIST, tuning)))
     if not own or (peer_name and not peer):
         raise ValueError(f"the README needs clusters of {_NODES} nodes")
-    return [title, report.cell(own, key), f"{peer_name}: {report.cell(peer, key)}" if peer_name else ""]
+    return [title, _cell(own, key), f"{peer_name}: {_cell(peer, key)}" if peer_name else ""]
 
 
 def _of_detection(result: Result) -> Iterator[Row]:
@@ -109,4 +118,5 @@ def figures(results: Mapping[str, Result]) -> str:
     if clusters.NAME in results:
         text += "; the updates are from one search. "
         text += f"The comparison is with {report.memberlist_release(results[clusters.NAME])}"
-    return f"{table(['', MUSTER, 'Peer'], rows)}\n\n{text}."
+    cells = table(["", MUSTER, "Peer"], rows)
+    return f"{cells}\n\n{text}." + (f" {report.SATURATION_NOTE}" if report.SATURATION_SIGN in cells else "")

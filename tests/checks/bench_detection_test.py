@@ -3,6 +3,7 @@
 """Runs the benchmark `detection` from its driver to its tables, in virtual time, on nodes with known delays."""
 import collections
 import contextlib
+import copy
 import dataclasses
 import pathlib
 import sys
@@ -180,6 +181,15 @@ class Detection(unittest.TestCase):
         times = {one['name']: round(one['real_time']) for one in google_benchmark.entries(self.result)}
         self.assertEqual([times[f'{family}/muster/nodes:10'] for family in ('first_suspicion', 'unreachable', 'keys')],
                          [50, 600, 4000])
+
+    def test_the_readme_marks_a_time_from_full_cores_or_with_a_missed_trial(self):
+        result = copy.deepcopy(self.result)
+        outcomes = next(run['measurements'] for run in result['runs'] if run['library'] == 'muster')
+        outcomes['suspicion']['figures']['missed'] = 1
+        outcomes['killed_removal']['busy'] = 1
+        text = headline.figures({DETECTION: result})
+        for expected in ('suspected | 0.050 s (1 missed) |', 'killed process | 0.10 s † |', report.SATURATION_NOTE):
+            self.assertIn(expected, text)
 
     def test_a_frozen_node_that_nobody_notices_ends_the_trials(self):
         text = report.detection_details(measure(FakeHost(is_deaf=True), (10,)))

@@ -69,7 +69,7 @@ def cell(outcome: Optional[Outcome], key: str) -> str:
     return figure(figures[key]) + {"packets_per_s": "/s", "cpu_ms_per_s": " ms/s", "cpu_us": " µs"}[key]
 
 
-def _signed_cell(outcome: Optional[Outcome], key: str) -> str:
+def signed_cell(outcome: Optional[Outcome], key: str) -> str:
     return cell(outcome, key) + (f" {SATURATION_SIGN}" if outcome and was_saturated(outcome) else "")
 
 
@@ -88,8 +88,8 @@ def _idle(run: Run) -> list[str]:
 def _suspicions(result: Result) -> str:
     def row(run: Run) -> list[str]:
         suspicion, unreachable = map(run["measurements"].get, suspicions.NAMES)
-        return [*_name(run), _signed_cell(suspicion, "trials"), cell(suspicion, "false_per_node_hour"),
-                _signed_cell(unreachable, "trials") or "no such state", _trials(suspicion),
+        return [*_name(run), signed_cell(suspicion, "trials"), cell(suspicion, "false_per_node_hour"),
+                signed_cell(unreachable, "trials") or "no such state", _trials(suspicion),
                 cell(suspicion, "node_minutes"), *_idle(run)]
 
     return table(["Nodes", "System", "Suspected", "False suspicions per node-hour", "Unreachable", "Trials",
@@ -99,7 +99,7 @@ def _suspicions(result: Result) -> str:
 def _failovers(result: Result) -> str:
     def row(case: failovers.Case, run: Run) -> list[str]:
         removal, keys = map(run["measurements"].get, (case.removal, case.keys))
-        return [*_name(run), case.title, _signed_cell(removal, "trials"), _signed_cell(keys, "trials"),
+        return [*_name(run), case.title, signed_cell(removal, "trials"), signed_cell(keys, "trials"),
                 _trials(removal)]
 
     return table(["Nodes", "System", "The node is", "Removed by all", "Its keys are back", "Trials"],
@@ -110,7 +110,7 @@ def _failovers(result: Result) -> str:
 def _removals(result: Result) -> str:
     def row(run: Run) -> list[str]:
         removal = run["measurements"][freezes.REMOVAL]
-        return [*_name(run), _signed_cell(removal, "trials"), cell(removal, "pause_ms"), _trials(removal), *_idle(run)]
+        return [*_name(run), signed_cell(removal, "trials"), cell(removal, "pause_ms"), _trials(removal), *_idle(run)]
 
     return table(["Nodes", "System", "Removed by all", "Tolerated pause", "Trials", "Idle packets", "Idle CPU"],
                  (row(run) for run in result["runs"] if freezes.REMOVAL in run["measurements"]))
@@ -119,8 +119,8 @@ def _removals(result: Result) -> str:
 def gossip(result: Result) -> str:
     def row(run: Run) -> list[str]:
         join, leave, search = (run["measurements"].get(name) for name in (*changes.NAMES, updates.NAME))
-        return [*_name(run), _signed_cell(join, "trials"), _signed_cell(leave, "trials"), _trials(join, leave),
-                _signed_cell(search, "per_s"), cell(search, "cpu_us") if search and rates.rate_of(search) else ""]
+        return [*_name(run), signed_cell(join, "trials"), signed_cell(leave, "trials"), _trials(join, leave),
+                signed_cell(search, "per_s"), cell(search, "cpu_us") if search and rates.rate_of(search) else ""]
 
     return table(["Nodes", "System", "Join seen by all", "Leave seen by all", "Trials", "Updates",
                   "CPU per update and member"], map(row, result["runs"]))
