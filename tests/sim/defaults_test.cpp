@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The defaults in code and in the simulator.
+#include "../support/behind_proxy.hpp"
+#include <functional>
 #include <gtest/gtest.h>
 #include <muster/sharding/topics.hpp>
 #include <muster/sim/world/entity_kit.hpp>
@@ -35,12 +37,12 @@ WorldOptions three_nodes() {
 }
 
 /// A minute if node 2 is not removed after `fault`.
-Duration time_to_removal(WorldOptions options, void (World::*fault)(std::size_t)) {
+Duration time_to_removal(WorldOptions options, const std::function<void(World&, std::size_t)>& fault) {
     EntityKit kit{std::move(options)};
     kit.advance(10s);
     World& world = kit.world();
     const Instant began = world.now();
-    (world.*fault)(2);
+    fault(world, 2);
     return world.run_until_agreed(1min) ? world.now() - began : Duration{1min};
 }
 
@@ -87,7 +89,8 @@ TEST(DefaultsInCode, KeepTheOtherTimesOfRunServiceWithoutTheFailover) {
     WorldOptions options = three_nodes();
     options.config.daemon.sbr.value().failover_after = 0ms;
     EXPECT_NEAR(time_to_removal(options, &World::power_off) / 1.0s, 21, 1.5);
-    EXPECT_NEAR(time_to_removal(options, &World::crash) / 1.0s, 5, 1.5);
+    EXPECT_NEAR(time_to_removal(options, muster::test::crash_behind_proxy) / 1.0s, 5, 1.5);
+    EXPECT_LT(time_to_removal(options, &World::crash), 200ms);
 }
 
 TEST(DefaultsInCode, YieldToAShortStableAfter) {
