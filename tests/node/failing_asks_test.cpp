@@ -182,8 +182,9 @@ TEST_F(UnreachableNodes, IncludeADownMemberWithoutAReachabilityRecord) {
 
     // Otherwise the member would stop or be removed, which fails every ask.
     world[1].runtime->pause();
-    world[2].runtime->pause();
     world[0].daemon().down(world.address_of(2));
+    ASSERT_TRUE(world.run_until([&] { return world[0].log->count("cluster.down") != 0; }, 10ms));
+    world[2].runtime->pause();
     EXPECT_EQ(after(10ms), thrice("reset"));
     const DaemonSnapshot now = world[0].snapshot();
     EXPECT_TRUE(now.state->latest().has_member(world[2].unique_address()));

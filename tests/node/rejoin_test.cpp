@@ -5,6 +5,7 @@
 #include "node/node_internals.hpp"
 #include <array>
 #include <muster/node/discovery.hpp>
+#include <muster/sim/world/checker.hpp>
 
 namespace muster::test {
 namespace {
@@ -224,6 +225,40 @@ TEST_F(Rejoining, ADownCommandIsFinalAlthoughItsNodeIsPreemptedAfterTheFirstWrit
     EXPECT_EQ(await_stop(2), nullptr);
     EXPECT_GE(writes, 2);
     world.network.on_trace({});
+}
+
+TEST(DownCommand, IsFinalAlthoughTheLinkToItsMemberIsSlow) {
+    sim::World world({.seed = 1, .nodes = 5});
+    world.start_all();
+    ASSERT_TRUE(world.run_until_agreed(30s));
+    world.links().set(world.host(1), world.host(4), {.delay = {.min = 80ms}});
+    world.checker().condemned(4);
+    world[1].daemon().down(world[4].address);
+    ASSERT_TRUE(world.run_until([&] { return world[4].snapshot().shutdown_reason.has_value(); }, 10s));
+    EXPECT_TRUE(NodeInternals{*world[4].node}.is_downed_by_operator());
+}
+
+TEST_F(Rejoining, ADownCommandWaitsOnlyForAMemberThatMayStillReply) {
+    form(5);
+    const auto is_applied_within = [&](std::size_t host, Duration time) {
+        const std::size_t before = at[0]->log->count("cluster.down");
+        at[0]->daemon().down(world.address_of(host));
+        return world.run_until([&] { return at[0]->log->count("cluster.down") > before; }, time);
+    };
+    EXPECT_TRUE(is_applied_within(4, 10ms)) << "it sends the receipt";
+    at[3]->kill();
+    EXPECT_TRUE(is_applied_within(3, 10ms)) << "it refuses the connection";
+    cut({2});
+    EXPECT_TRUE(is_applied_within(2, 360ms)) << "it is silent for the acceptable pause";
+}
+
+TEST_F(Rejoining, ANodeThatStopsAppliesItsWaitingDownCommandFirst) {
+    form(3);
+    cut({2});
+    at[0]->daemon().down(world.address_of(2));
+    at[0]->daemon().shutdown();
+    run_for(10ms);
+    EXPECT_EQ(at[0]->log->count("cluster.down"), 1U);
 }
 
 TEST_F(Rejoining, ANodeThatHasMissedItsDownCommandLeavesAgain) {

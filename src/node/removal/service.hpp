@@ -14,6 +14,7 @@
 #include <atomic>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <muster/node/daemon.hpp>
 #include <mutex>
@@ -85,6 +86,8 @@ public:
 
     // --- for the application
     void down_by_operator(const Address& node);
+    /// Ends the wait for the receipts of all members, or of those at one address.
+    void apply_waiting_downs(const std::optional<Address>& only = {});
     std::optional<ForcedBootstrap> release_site(std::span<const Address> confirmed_off);
     bool is_downed_by_operator() const noexcept { return operator_downs_.includes_self(); }
     void on_removals_settled(UniqueFunction<void()> callback);
@@ -118,6 +121,8 @@ private:
     bool do_others_go_on_alone() const;
     void send_votes_when_due();
     bool is_or_was_just_member(const Address& node) const;
+    bool may_send_receipt(const UniqueAddress& node) const;
+    void apply_due_downs();
     void send_down_notices(std::span<const DownNotice> notices);
     void on_down_notice(const UniqueAddress& peer, std::span<const std::byte> fields);
     void send_shortage_notice(const ShortageNotice& notice);
@@ -133,6 +138,8 @@ private:
         provider_strategy_; ///< of DaemonConfig::downing_provider, or null
     Resolver resolver_;
     OperatorDowns operator_downs_;
+    std::map<UniqueAddress, Instant> waiting_downs_; ///< with their deadlines; at most one for each member
+    net::TimerSlot down_timer_;
     OnceAMinute unknown_down_warning_;
     std::optional<OwnSide> shared_side_; ///< as the transport has it
     Receiver down_notices_{*this, &Service::on_down_notice};
