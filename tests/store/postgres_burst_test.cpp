@@ -29,7 +29,8 @@ protected:
         site.sql("DELETE FROM muster_reminders");
         const std::uint64_t version = load_now(store, owner(1)).value().version;
         add_sends(store, {send_to("alice", send_name('a', 1)), send_to("alice", send_name('a', 2))});
-        EXPECT_EQ(commit_checked(store, owner(1), version + 1, {.consumed_sends = {send_name('a', 1)}}),
+        EXPECT_EQ(commit_checked(store, owner(1), version + 1,
+                                 {.changes = {.state = large_state}, .consumed_sends = {send_name('a', 1)}}),
                   "applied");
         return std::stoi(site.sql("SELECT sequence FROM muster_reminders WHERE wake_at = 0")) != 0;
     }
@@ -62,6 +63,7 @@ protected:
     }
 
     PostgresSite site;
+    const std::string large_state = std::string(8192, 's'); ///< a small commit would need no routine
 };
 
 TEST_F(PostgresBursts, NodesThatStartTogetherAddTheRoutinesAndLeaveTheReleasedOnesToOlderNodes) {
@@ -101,8 +103,10 @@ TEST_F(PostgresBursts, ARunningStoreCreatesOneOfThemAgainAndNamesALostGrant) {
         site.sql("DROP ROUTINE " + routine);
         EXPECT_FALSE(wakes_with_a_cursor(*node));
         site.sql("REVOKE EXECUTE ON ROUTINE " + routine + " FROM PUBLIC, muster");
-        EXPECT_THAT(start_commit(*node, owner(1), 99, {.reminders = {send_to("bob", "pay")}}).get(),
-                    FailsWith(Errc::permission_denied, "muster store-sql"));
+        EXPECT_THAT(
+            start_commit(*node, owner(1), 99, {.state = large_state, .reminders = {send_to("bob", "pay")}})
+                .get(),
+            FailsWith(Errc::permission_denied, "muster store-sql"));
         site.sql(postgres_setup_script("muster"));
     }
 }
