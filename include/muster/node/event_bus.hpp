@@ -54,7 +54,7 @@ constexpr EventCategory operator~(EventCategory a) noexcept {
 }
 EventCategory category_of(const ClusterEvent& event) noexcept;
 
-/// A heartbeat of the member is overdue at this node, usually within 50 ms of a freeze (protocol.md §12.13).
+/// A heartbeat of the member is overdue at this node, usually within 0.1 s of a freeze (protocol.md §12.13).
 /// Most suspicions are hiccups, and end within milliseconds. No other node learns of one. A node suspects
 /// only the members that it monitors, and those for which an ask with fail_if_suspected waits.
 struct MemberSuspected {
