@@ -91,7 +91,7 @@ struct Proof final : PeerProof {
         if (join.roles.size() % 2 == 0) return std::nullopt;
         return "an odd number of roles";
     }
-    bool is_member(const UniqueAddress& peer) const override { return peer.uid().value % 2 != 0; }
+    bool is_member(const UniqueAddress& peer) const override { return peer == wire::samples::hello().from; }
     static wire::IncarnationProof good() { return {{std::byte{1}}, {}}; }
 
     mutable bool is_given = false; ///< the peer has proven itself

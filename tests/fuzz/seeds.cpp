@@ -148,6 +148,8 @@ int main(int argc, char** argv) {
         add_extension(reply.extensions, proof);
         const std::vector<Bytes> proves{body_of(offers), messages.front(), goodbye};
         links.push_back(muster::transport::fuzz::link_script_of(false, proves, true));
+        const std::vector<Bytes> member{body_of(offers), body_of(Credit{1000, 1000}), goodbye};
+        links.push_back(muster::transport::fuzz::link_script_of(false, member, true));
         const std::vector<Bytes> answers{body_of(reply), messages.front(), goodbye};
         links.push_back(muster::transport::fuzz::link_script_of(true, answers, true));
         std::vector<Bytes> session{body_of(offers)};
