@@ -52,14 +52,14 @@ def _of_detection(result: Result) -> Iterator[Row]:
     yield row("False suspicions per node-hour", suspicions.SUSPICION, "false_per_node_hour")
     yield row("All have removed a killed process", failovers.KILLED.removal)
     yield row("Its keys are back", failovers.KILLED.keys, peer_name="")
+    yield row("CPU time of an idle node", "idle", "cpu_ms_per_s")
+    yield row("Packets of an idle node", "idle", "packets_per_s", DEFAULTS, f"{MEMBERLIST}'s defaults")
 
 
 def _of_clusters(result: Result) -> Iterator[Row]:
     row = functools.partial(_cluster_row, result)
     yield row("All have removed a frozen node", freezes.REMOVAL)
     yield row(f"A join reaches {_NODES} nodes", changes.JOINS)
-    yield row("CPU time of an idle node", "idle", "cpu_ms_per_s")
-    yield row("Packets of an idle node", "idle", "packets_per_s", DEFAULTS, f"{MEMBERLIST}'s defaults")
     yield row(f"Updates that reach {_NODES} nodes", updates.NAME, "per_s", BROADCASTS, f"{MEMBERLIST}'s broadcasts")
 
 

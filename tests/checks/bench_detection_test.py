@@ -176,7 +176,8 @@ class Detection(unittest.TestCase):
     def test_the_readme_and_google_benchmark_have_the_figures(self):
         text = headline.figures({DETECTION: self.result})
         for expected in ("suspected | 0.050 s | a line in memberlist's log: 0.10 s |", 'unreachable | 0.60 s | |',
-                         'killed process | 0.10 s | memberlist: 3.7 s |', 'back | 0.50 s | |', 'of 5 to 25 trials'):
+                         'killed process | 0.10 s | memberlist: 3.7 s |', 'back | 0.50 s | |', 'of 5 to 25 trials',
+                         '| 4.0 ms/s | memberlist: 4.0 ms/s |', "| 40/s | memberlist's defaults: 2.0/s |"):
             self.assertIn(expected, text)
         times = {one['name']: round(one['real_time']) for one in google_benchmark.entries(self.result)}
         self.assertEqual([times[f'{family}/muster/nodes:10'] for family in ('first_suspicion', 'unreachable', 'keys')],
