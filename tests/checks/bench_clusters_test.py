@@ -609,7 +609,8 @@ class Tables(unittest.TestCase):
 
     def test_the_readme_has_memberlist_at_equal_packets_with_its_age_and_the_trials(self):
         text = headline.figures({'clusters': self.result})
-        for expected in ('frozen node | 0.64 s | memberlist: 0.090 s |', "| 7 900/s | memberlist's broadcasts: 2 300/s |",
+        for expected in ('frozen node | 0.64 s | memberlist: 0.090 s |',
+                         "| 7 900/s | memberlist's broadcasts: 2 300/s |",
                          'Medians of 3 trials', '0.2.2 of May 2020'):
             self.assertIn(expected, text)
 
