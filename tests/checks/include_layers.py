@@ -106,6 +106,7 @@ USERS = {'user'}
 WITHOUT_ASIO = CLUSTER | TRANSPORT_VALUES | {'base', 'wire', 'sharding/protocol', 'sharding/values'}
 # Same seed, same run: no clock of its own, and nothing whose results differ between standard libraries.
 PURE = CLUSTER | TRANSPORT_VALUES | {'sim/runtime', 'sim/world', 'sharding/protocol'}
+SIMULATION = pathlib.PurePath('tests/simulation')  # also pure, except for its command line in tool/
 IMPURE = re.compile(r'\b(?:steady_clock|system_clock|high_resolution_clock)::now\b|'
                     r'\bstd::(?:\w+_distribution|shuffle|sample|random_device|default_random_engine)\b')
 
@@ -116,7 +117,7 @@ RULES = {
     'databases': 'SQLite and libpq appear in no layer but store',
     'asio': 'base, cluster, wire and transport/link include no Asio',
     'private': 'an installed header includes no private header of src/',
-    'pure': 'cluster, transport/link and sim read no clock and use no distribution of the standard library',
+    'pure': 'cluster, transport/link, sim and tests/simulation read no clock and use no distribution of the standard library',
     'once': 'every header says #pragma once',
     'room': 'every file of cluster is in a room',
     'actors': 'a folder of entities/runtime includes only those below it',
@@ -213,7 +214,7 @@ def breaches_of(root, path):
         yield 'actors', f'{path}: in none of {", ".join(ACTOR_FOLDERS)}'
     if path.suffix == '.hpp' and '#pragma once' not in raw:
         yield 'once', f'{path}: no #pragma once'
-    if layer in PURE:
+    if layer in PURE or (SIMULATION in path.parents and path.parent != SIMULATION / 'tool'):
         for match in IMPURE.finditer(text):
             yield 'pure', f'{at(match)}: {match[0]}'
     for match in INCLUDE.finditer(text):
@@ -319,6 +320,8 @@ SELF_TEST = [
     ('src/cluster/core/core.cpp', 'auto t = std::chrono::steady_clock::now();', 'pure'),
     ('src/cluster/core/core.cpp', '// never steady_clock::now()', None),
     ('src/sim/world.cpp', 'std::normal_distribution<double> d;', 'pure'),
+    ('tests/simulation/shards/drawing.cpp', 'std::normal_distribution<double> d;', 'pure'),
+    ('tests/simulation/tool/main.cpp', 'auto t = std::chrono::steady_clock::now();', None),
     ('include/muster/base2.hpp', 'int x();', 'once'),
     ('src/cluster/state/gossip.cpp', '#include "cluster/core/core.hpp"', 'layers'),
     ('src/cluster/sbr/model.cpp', '#include "cluster/core/core.hpp"', 'layers'),

@@ -8,7 +8,7 @@ modules = muster-config
 $(OUT)/teller: modules = muster-config muster-store
 $(OUT)/bank_test: modules = muster-sim gtest_main
 $(OUT)/daemons $(OUT)/carrier: modules = muster
-$(OUT)/reader: modules = muster-sim muster-config muster-store
+$(OUT)/reader: modules = muster-config muster-store
 
 compile = $(CXX) -std=c++20 $(CXXFLAGS) $(shell pkg-config --cflags $(modules))
 

@@ -38,11 +38,15 @@ def require_checks(output):
 
 
 class Installation:
-    """Runs the programs of `prefix`, and those that were built against it in `out`."""
+    """Runs the programs of `prefix`, and those that were built against it in `out`.
 
-    def __init__(self, prefix, out):
+    `simulation` is the build folder of tests/simulation, whose programs are not installed.
+    """
+
+    def __init__(self, prefix, out, simulation):
         self.prefix = prefix
         self.out = out
+        self.simulation = simulation
         self.reader = out / 'reader'
         package = next(prefix.rglob('muster.pc'), None)
         assert package, f'muster is not installed in {prefix}'

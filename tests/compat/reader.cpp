@@ -3,7 +3,6 @@
 // expectations never change: if a check fails, fix the library. It is one unit, so that it compiles quickly.
 //
 //     reader files URL               checks the saved files below this folder; URL serves the saved leases
-//     reader scenario FILE           prints what a saved scenario has loaded as
 //     reader read RELEASE LOCATION   checks a store of that release
 //     reader serve RELEASE FLAG..    runs a node on such a store, whose failed messages go on failing
 //     reader write LOCATION          fills a store; the last release wrote its saved ones this way
@@ -22,7 +21,6 @@
 #include "stored/store_0_8.hpp"
 #include <map>
 #include <muster/config/service.hpp>
-#include <muster/sim/world/scenario.hpp>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -91,8 +89,6 @@ int run(int argc, char** argv) {
     if (mode == "serve") return serve(argv[2], config::load_or_exit(argc - 2, argv + 2, {.name = "reader"}));
     if (mode == "files")
         files::read_all(argv[2]);
-    else if (mode == "scenario")
-        std::cout << sim::Scenario::from_json(read_file(argv[2])).value().to_json() << '\n';
     else if (mode == "read" && argc > 3)
         read_store(argv[2], argv[3]);
     else if (mode == "write")

@@ -23,7 +23,7 @@ def missing_headers(muster, names):
 def missing_flags(muster, names):
     """muster-node also accepts retired flags, which its help does not show."""
     known = {f'{tool} {word}'
-             for tool, flag in (('muster', '--help'), ('muster-node', '--help-all'), ('muster-sim', '--help'))
+             for tool, flag in (('muster', '--help'), ('muster-node', '--help-all'))
              for word in re.findall(r'[\w-]+', muster.run(tool, flag))}
     return {name for name in names - known if not name.startswith('muster-node ')
             or 'no such flag' in muster.attempt(*name.split(), '--check-config').stderr}

@@ -78,9 +78,9 @@ def load_scenario(muster, file):
     saved = json.loads((muster.out / COMMITS['0.2.0'] / file.name if renamed else file).read_text())
     if saved.get('detection') == 'classic':
         saved['detection'] = 'wan'  # the retired preset is read as the slow one
-    lost = list(lost_values(saved, json.loads(muster.run(muster.reader, 'scenario', file))))
+    lost = list(lost_values(saved, json.loads(muster.run(muster.simulation / 'print-scenarios', file))))
     assert not lost, lost
-    muster.run('muster-sim', '--scenario', file, '--shrink', '0', folder=file.parent)
+    muster.run(muster.simulation / 'muster-sim', '--scenario', file, '--shrink', '0', folder=file.parent)
 
 
 def secrets_in_hexadecimal(file):

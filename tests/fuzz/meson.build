@@ -8,11 +8,12 @@ foreach name : ['fuzz_frame', 'fuzz_archive', 'fuzz_core']
 endforeach
 executable('fuzz_link', files('fuzz_link.cpp', 'link_script.cpp'), cpp_args: fuzz_args, link_args: fuzz_args,
   dependencies: [muster_transport, fmt])
-executable('fuzz_tls', files('fuzz_tls.cpp', 'tls_script.cpp'), muster_tls_authority_sources, cpp_args: fuzz_args,
+executable('fuzz_tls', files('fuzz_tls.cpp', 'tls_script.cpp', '../support/authority.cpp'), cpp_args: fuzz_args,
   link_args: fuzz_args, dependencies: [muster_tls, openssl, fmt])
 executable('fuzz_http', files('fuzz_http.cpp'), cpp_args: fuzz_args, link_args: fuzz_args, dependencies: [muster_management, fmt])
 executable('fuzz_toml', files('fuzz_toml.cpp'), cpp_args: fuzz_args, link_args: fuzz_args,
   dependencies: [muster_config, fmt])
 # Writes what they start with.
-executable('fuzz_seeds', files('seeds.cpp', 'check.cpp', 'core_script.cpp', 'link_script.cpp', 'tls_script.cpp'),
-  muster_tls_authority_sources, dependencies: [muster_transport, muster_wire, openssl, fmt, boost_json])
+executable('fuzz_seeds', files('seeds.cpp', 'check.cpp', 'core_script.cpp', 'link_script.cpp', 'tls_script.cpp',
+    '../support/authority.cpp'),
+  dependencies: [muster_transport, muster_wire, openssl, fmt, boost_json])

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tls_script.hpp"
 
+#include "../support/authority.hpp"
 #include "base/ensure.hpp"
 #include "script.hpp"
-#include "tls/authority.hpp"
 #include "tls/session.hpp"
 #include <array>
 #include <openssl/err.h>

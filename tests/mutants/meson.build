@@ -7,10 +7,6 @@ mutated = static_library('muster-mutated', cluster_state_sources, cluster_protoc
   dependencies: [muster_tls, boost_json, xxhash, fmt, threads])
 mutated_node = static_library('muster-mutated-node', muster_node_sources,
   include_directories: includes, cpp_args: layer_args + ['-DMUSTER_MUTANTS'], override_options: layer_options, dependencies: [muster_mailbox])
-tool = []
-foreach source : ['child.cpp', 'main.cpp', 'options.cpp', 'report.cpp']
-  tool += files('../../src/tools/muster_sim' / source)
-endforeach
-executable('muster-sim-mutants', tool, link_whole: [mutated, mutated_node],
+executable('muster-sim-mutants', simulation_tool_sources, link_whole: [mutated, mutated_node],
   cpp_args: layer_args + ['-DMUSTER_MUTANTS'],
-  dependencies: [muster_sim_world, boost_json, fmt, cli11, threads])
+  dependencies: [simulation, cli11, threads])

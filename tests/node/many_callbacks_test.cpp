@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// One event that is due to many callbacks, or many events that are due to a slow one.
+#include "../simulation/runner/iteration_watch.hpp"
 #include "node/metadata/observer_queue.hpp"
-#include "sim/world/runner/iteration_watch.hpp"
 #include "world.hpp"
 #include <gmock/gmock.h>
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Shards with so many keys that they end and begin in batches, and what may happen between two of those.
+#include "../simulation/runner/iteration_watch.hpp"
 #include "actors/probe_nodes.hpp"
 #include "entity_fixture.hpp"
 #include "group_fixture.hpp"
-#include "sim/world/runner/iteration_watch.hpp"
 #include <boost/asio/this_coro.hpp>
 
 namespace muster::test {

@@ -32,11 +32,11 @@ test('durable', executable('muster-durable-tests',
           'actors/queue/pruning_test.cpp', 'actors/queue/sweeping_test.cpp', 'actors/queue/store_alarms_test.cpp',
           'actors/queue/outages_test.cpp', 'actors/queue/steady_sends_test.cpp',
           'actors/queue/bank_scenario_test.cpp'),
-    kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, gtest]),
+    kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, simulation, gtest]),
   protocol: 'gtest', suite: 'sharding', priority: 10)
 test('time-budgets', executable('muster-time-budget-tests',
     files('large_moves_test.cpp', '../node/many_callbacks_test.cpp'),
-    kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, gtest]),
+    kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, simulation, gtest]),
   protocol: 'gtest', suite: 'sharding')
 if checks_layers
   test('invariants', executable('muster-invariant-tests', files('invariants_test.cpp'), cpp_args: test_args,

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Each test gives the checker of Actors a history that breaks one rule.
-#include "sim/world/actors/actor_history.hpp"
+#include "../simulation/actors/actor_history.hpp"
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Scenarios with Actors. The stage `seeds` of tests/run draws more of them.
+#include "../simulation/scenario.hpp"
 #include <gtest/gtest.h>
-#include <muster/sim/world/scenario.hpp>
 #include <set>
 
 namespace muster::sim::test {

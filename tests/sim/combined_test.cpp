@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The scenario `combined`: what it draws, and that its checks can fail. The stage `seeds` runs it.
+#include "../simulation/runner/bootstrap_command.hpp"
+#include "../simulation/runner/bootstrap_watch.hpp"
+#include "../simulation/service/availability_watch.hpp"
+#include "../simulation/service/excuses.hpp"
+#include "../simulation/service/healthy_majority.hpp"
 #include "node/common/restart_policy.hpp"
 #include "sim/firewall.hpp"
-#include "sim/world/runner/bootstrap_command.hpp"
-#include "sim/world/runner/bootstrap_watch.hpp"
-#include "sim/world/service/availability_watch.hpp"
-#include "sim/world/service/excuses.hpp"
-#include "sim/world/service/healthy_majority.hpp"
 #include <gtest/gtest.h>
 #include <muster/config/service.hpp>
 #include <muster/sim/world/checker.hpp>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Scenario::coroutine_handlers: what `combined` draws, and leaves beside open calls. The mutant
 /// leave_not_flushed shows that the check of a leave can fail.
-#include "sim/world/service/coroutine_workload.hpp"
+#include "../simulation/service/coroutine_workload.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
 #include <muster/sim/world/checker.hpp>

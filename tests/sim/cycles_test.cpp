@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The workload whose handlers await tells to themselves and to each other.
+#include "../simulation/scenario.hpp"
 #include <gtest/gtest.h>
-#include <muster/sim/world/scenario.hpp>
 
 namespace muster::sim::test {
 namespace {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Which random scenarios have failover-after (protocol.md §15.11).
+#include "../simulation/default_times.hpp"
+#include "../simulation/scenario.hpp"
 #include "recorded_seeds.hpp"
-#include "sim/world/default_times.hpp"
 #include <gtest/gtest.h>
-#include <muster/sim/world/scenario.hpp>
 
 namespace muster::sim::test {
 namespace {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Bystanders beside a backlog.
+#include "../simulation/scenario.hpp"
 #include "recorded_seeds.hpp"
 #include <gtest/gtest.h>
-#include <muster/sim/world/scenario.hpp>
 
 namespace muster::sim::test {
 namespace {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Small scenarios that once broke an invariant (found.md). A defect that a unit test can show as shortly has
 /// its test there.
+#include "../simulation/scenario.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
 #include <muster/sim/world.hpp>
-#include <muster/sim/world/scenario.hpp>
 #include <string_view>
 
 namespace muster::sim::test {

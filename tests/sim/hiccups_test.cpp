@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /// One broken link, and a pause at each step of a leave. scenario_test.cpp runs the named scenarios.
+#include "../simulation/scenario.hpp"
 #include "recorded_seeds.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
 #include <muster/sim/world.hpp>
 #include <muster/sim/world/checker.hpp>
-#include <muster/sim/world/scenario.hpp>
 #include <set>
 
 namespace muster::sim::test {

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /// A node with a stalled I/O loop looks frozen to the others, and not half connected. The settings are the
 /// defaults.
+#include "../simulation/fair_queues/drawing.hpp"
+#include "../simulation/random_scenario.hpp"
+#include "../simulation/scenario.hpp"
 #include "../support/short_times.hpp"
 #include "net/io_loops.hpp"
 #include "recorded_seeds.hpp"
-#include "sim/world/fair_queues/drawing.hpp"
-#include "sim/world/random_scenario.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
 #include <muster/sim/world.hpp>
 #include <muster/sim/world/checker.hpp>
-#include <muster/sim/world/scenario.hpp>
 
 namespace muster::sim::test::io_loop_stalls {
 namespace {

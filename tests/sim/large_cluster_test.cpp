@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Clusters of more than 100 nodes with default settings, whose leaders are slow or gone.
+#include "../simulation/node_cpu.hpp"
 #include "../support/behind_proxy.hpp"
-#include "sim/world/node_cpu.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
 #include <muster/metrics.hpp>

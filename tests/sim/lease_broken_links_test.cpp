@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// With lease-majority, accused members of one side compete for the lease (protocol.md §15.3).
+#include "../simulation/scenario.hpp"
 #include <gtest/gtest.h>
-#include <muster/sim/world/scenario.hpp>
 
 namespace muster::sim::lease_broken_links_test {
 namespace {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The simulator compares accepted with handled tells at every graceful leave.
-#include "sim/world/leave_intake_workload.hpp"
+#include "../simulation/leave_intake_workload.hpp"
 #include <gtest/gtest.h>
 #include <muster/sim/world/checker.hpp>
 

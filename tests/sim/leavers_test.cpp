@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Leaves beside deaths (protocol.md §11.1). A node that neither leaves nor dies stays if the strategy keeps
 /// it both while the leavers are members and once they are gone.
+#include "../simulation/scenario.hpp"
 #include <algorithm>
 #include <array>
 #include <gtest/gtest.h>
-#include <muster/sim/world/scenario.hpp>
 
 namespace muster::sim::test {
 namespace {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Scenarios with load. scenario_test.cpp runs the named ones.
+#include "../simulation/scenario.hpp"
 #include "recorded_seeds.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
-#include <muster/sim/world/scenario.hpp>
 
 namespace muster::sim::test {
 namespace {

@@ -46,8 +46,9 @@ sim_world_test_sources = files(
   'data_center_reunion_test.cpp',
   'data_center_joiner_test.cpp',
 )
-world_test_kwargs = {'objects': world_objects, 'override_options': test_units,
-                     'dependencies': [muster_sim_world, muster_runtime, openssl, gtest, gmock, threads]}
+simulation_objects = get_option('sanitize_layers') ? [] : [simulation_lib.extract_all_objects(recursive: false)]
+world_test_kwargs = {'objects': world_objects + simulation_objects, 'override_options': test_units,
+                     'dependencies': [simulation, muster_runtime, openssl, gtest, gmock, threads]}
 test('sim-actors', executable('muster-sim-actor-tests',
     files('actor_history_test.cpp', 'actors_test.cpp', 'non_voting_test.cpp', 'entity_kit_test.cpp', 'defaults_test.cpp',
           'activation/first_state_test.cpp', 'activation/generated_programs_test.cpp', 'activation/kit_passivation_test.cpp',

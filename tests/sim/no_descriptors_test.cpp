@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /// A member without descriptors takes the blame (protocol.md §15.4, Shortages). The settings are the
 /// defaults.
+#include "../simulation/scenario.hpp"
 #include "sim/firewall.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
 #include <muster/sim/world.hpp>
 #include <muster/sim/world/checker.hpp>
-#include <muster/sim/world/scenario.hpp>
 
 namespace muster::sim::no_descriptors_test {
 namespace {

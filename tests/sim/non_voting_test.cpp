@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Hosts and gateways: whole clusters with non-voting members (protocol.md §24).
+#include "../simulation/scenario.hpp"
 #include "recorded_seeds.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
@@ -7,7 +8,6 @@
 #include <muster/sharding/shard_group.hpp>
 #include <muster/sim/world.hpp>
 #include <muster/sim/world/checker.hpp>
-#include <muster/sim/world/scenario.hpp>
 #include <numeric>
 
 namespace muster::sim::test {

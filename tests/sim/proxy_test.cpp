@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Host proxies and strangers (protocol.md §5.6, §12.7): a node whose own proxy fails does not call the
 /// others dead, and a process without an address of its own joins no cluster.
+#include "../simulation/scenario.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
 #include <muster/sim/world.hpp>
 #include <muster/sim/world/checker.hpp>
-#include <muster/sim/world/scenario.hpp>
 
 namespace muster::sim::test {
 namespace {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The default times in scenarios: in old files, in the draws, and that the checks of asks and leaves can
 /// fail.
-#include "sim/world/promises.hpp"
-#include "sim/world/service/ask_expiry_workload.hpp"
-#include "sim/world/service/leave_flush_workload.hpp"
+#include "../simulation/promises.hpp"
+#include "../simulation/service/ask_expiry_workload.hpp"
+#include "../simulation/service/leave_flush_workload.hpp"
 #include <functional>
 #include <gtest/gtest.h>
 #include <muster/sim/world/checker.hpp>

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Scenarios: a seed always draws the same one, sizes are as promised, JSON holds them, and shrinking keeps
 /// what matters.
-#include "sim/world/non_voting_scenario.hpp"
-#include "sim/world/promises.hpp"
-#include "sim/world/random_scenario.hpp"
+#include "../simulation/non_voting_scenario.hpp"
+#include "../simulation/promises.hpp"
+#include "../simulation/random_scenario.hpp"
+#include "../simulation/scenario.hpp"
 #include <algorithm>
 #include <array>
 #include <gtest/gtest.h>
 #include <map>
-#include <muster/sim/world/scenario.hpp>
 #include <string>
 #include <string_view>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Each test gives the checker of shards a history that breaks one rule.
-#include "sim/world/shards/history.hpp"
+#include "../simulation/shards/history.hpp"
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <vector>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Scenarios with shards. The stage `seeds` of tests/run draws more of them.
-#include "sim/world/shards/drawing.hpp"
+#include "../simulation/scenario.hpp"
+#include "../simulation/shards/drawing.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
-#include <muster/sim/world/scenario.hpp>
 #include <set>
 
 namespace muster::sim::test {

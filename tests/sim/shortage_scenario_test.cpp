@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The fault `starve`: what `combined` draws, and what it excuses.
-#include "sim/world/service/excuses.hpp"
+#include "../simulation/service/excuses.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
 #include <set>

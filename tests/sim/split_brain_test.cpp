@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Aimed faults, host faults, supervisors, and the invariants against a split brain. scenario_test.cpp runs
 /// the named scenarios.
+#include "../simulation/scenario.hpp"
 #include "recorded_seeds.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
 #include <muster/sim/world.hpp>
 #include <muster/sim/world/checker.hpp>
-#include <muster/sim/world/scenario.hpp>
 
 namespace muster::sim::test {
 namespace {

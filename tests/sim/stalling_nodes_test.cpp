@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Nodes that keep stalling for seconds (protocol.md §12.9, Starved nodes).
+#include "../simulation/scenario.hpp"
 #include "../support/behind_proxy.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
 #include <muster/metrics.hpp>
 #include <muster/sim/world.hpp>
 #include <muster/sim/world/checker.hpp>
-#include <muster/sim/world/scenario.hpp>
 #include <numeric>
 
 namespace muster::sim::stalling_nodes_test {

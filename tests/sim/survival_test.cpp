@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /// A healthy majority never stops, and a removed minority does (protocol.md §15.5). The settings are the
 /// defaults.
-#include "sim/world/promises.hpp"
-#include "sim/world/survival_scenario.hpp"
+#include "../simulation/promises.hpp"
+#include "../simulation/survival_scenario.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
 #include <muster/sim/world/checker.hpp>

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Certificates of a running cluster that go wrong (protocol.md §16, Encrypted links): nobody healthy is
 /// lost.
+#include "../simulation/scenario.hpp"
 #include "../tls/pki.hpp"
 #include <algorithm>
 #include <array>
 #include <gtest/gtest.h>
 #include <muster/sim/world.hpp>
 #include <muster/sim/world/checker.hpp>
-#include <muster/sim/world/scenario.hpp>
 #include <muster/tls/renewal.hpp>
 #include <optional>
 #include <random>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The scenario `topics` as data. The stage `seeds` runs it.
+#include "../simulation/scenario.hpp"
 #include <gtest/gtest.h>
-#include <muster/sim/world/scenario.hpp>
 #include <set>
 
 namespace muster::sim {

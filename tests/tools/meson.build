@@ -10,6 +10,6 @@ tools_tests = executable('muster-tools-tests',
         '../../src/tools/manual.cpp', '../../src/tools/muster/answers.cpp',
         '../../src/tools/muster/client.cpp', '../../src/tools/muster/options.cpp', '../../src/tools/muster/table.cpp',
         '../../src/tools/muster/views.cpp', '../../src/tools/muster/waiting.cpp',
-        '../../src/tools/muster_sim/options.cpp'),
+        '../simulation/tool/options.cpp'),
   cpp_args: test_args, override_options: test_units, dependencies: [muster_config_text, muster_platform, boost_json, cli11, instrumented_gtest, gmock, threads])
 test('tools', tools_tests, protocol: 'gtest')

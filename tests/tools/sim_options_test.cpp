@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The seeds that muster-sim is given.
-#include "tools/muster_sim/options.hpp"
+#include "../simulation/tool/options.hpp"
 
 #include <gtest/gtest.h>
 #include <limits>

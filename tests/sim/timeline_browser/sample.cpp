@@ -4,6 +4,7 @@
 //   world    five nodes, a partition that splits one off, a crash, a restart
 //   faults   seven nodes, with one fault of most kinds
 //   large    200 000 entries, more than are taken, and texts that would break a careless page
+#include "../../simulation/scenario.hpp"
 #include <chrono>
 #include <fstream>
 #include <iostream>
@@ -11,7 +12,6 @@
 #include <muster/sim/random.hpp>
 #include <muster/sim/world.hpp>
 #include <muster/sim/world/recorder.hpp>
-#include <muster/sim/world/scenario.hpp>
 #include <stdexcept>
 #include <string>
 #include <string_view>

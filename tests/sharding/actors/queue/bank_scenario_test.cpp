@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /// A bank in the simulator, with drawn faults: failing commits, crashes, moves, and a database that loses its
 /// last commits. Its tills are erased, pruned and created again meanwhile.
+#include "../../../simulation/service/tills.hpp"
 #include "entities/store/row_names.hpp"
 #include "journals.hpp"
-#include "sim/world/service/tills.hpp"
 #include <muster/sim/random.hpp>
 #include <set>
 
