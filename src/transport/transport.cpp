@@ -2,7 +2,6 @@
 #include <muster/transport/transport.hpp>
 
 #include "base/fork.hpp"
-#include "transport/sending/written_tell.hpp"
 #include <exception>
 #include <utility>
 #include <variant>
@@ -75,10 +74,6 @@ class PlainTeller final : public Teller {
 public:
     explicit PlainTeller(TellRoute route) noexcept : route_(std::move(route)) {}
     TellResult tell(const Tell& tell) override { return route_.tell(tell); }
-    TellResult tell_in_place(const Tell& tell, std::size_t payload_bytes, PayloadWriter write) override {
-        const transport::WrittenTell written{tell, payload_bytes, write};
-        return route_.tell(written.tell());
-    }
     void flush() override {}
 
 private:

@@ -266,7 +266,7 @@ TEST_F(PausedRecipient, IsRefusedByEveryWayToTellAndUnderEverySpelling) {
         EXPECT_EQ(route.teller()->tell(batch[1]), TellResult::Full);
         // A teller gathers only tells whose texts are interned, as those of the earlier tells are.
         const Tell known{.target_path = path, .manifest = text("").manifest};
-        EXPECT_EQ(route.teller()->tell_in_place(known, 0, [](std::span<std::byte>) {}), TellResult::Full);
+        EXPECT_EQ(route.teller()->tell(known), TellResult::Full);
         EXPECT_EQ(route.tell_batch(batch).queued, 1U);
         EXPECT_EQ(route.tell_all({}, targets).queued, 1U);
     }

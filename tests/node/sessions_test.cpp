@@ -163,8 +163,6 @@ TEST_F(NodeSessions, PrioritySurvivesEveryWayToTellAndAsk) {
     arrives("tell_all");
     node(0).route(to).teller()->tell(urgent);
     arrives("Teller");
-    node(0).route(to).teller()->tell_in_place(urgent, 0, [](std::span<std::byte>) {});
-    arrives("tell_in_place");
     node(0).async_tell(to, urgent, boost::asio::deferred)(replies.token());
     arrives("async_tell");
     node(0).async_ask(to, urgent, 1h, boost::asio::deferred)(asks.token());

@@ -51,12 +51,6 @@ protected:
                     const ActorAddress to = actor(one.target_path);
                     one.target_path = to.path();
                     return flushed(teller->tell(one));
-                },
-                [teller, flushed](const Tell& one) {
-                    const auto write = [&](std::span<std::byte> out) {
-                        std::ranges::copy(one.payload, out.begin());
-                    };
-                    return flushed(teller->tell_in_place(one, one.payload.size(), write));
                 }};
     }
     /// Sends to one of the forms of the tell's path: with or without the incarnation, and the address.

@@ -4,7 +4,6 @@
 #include "raw_peer.hpp"
 
 #include <algorithm>
-#include <cstring>
 #include <map>
 #include <memory>
 #include <muster/wire/frame.hpp>
@@ -250,7 +249,7 @@ TEST_P(Tells, ArePlainToAPeerWithoutMemoryForTexts) {
     listening.value().reset();
 }
 
-/// Tells in both forms of a Teller, and tells past it, arrive in one order.
+/// The tells of a Teller, and tells past it, arrive in one order.
 TEST_P(Tells, OfATellerArriveInOrderWithThoseThatGoByThemselves) {
     auto a = node();
     auto b = node();
@@ -262,12 +261,7 @@ TEST_P(Tells, OfATellerArriveInOrderWithThoseThatGoByThemselves) {
         for (; told < until; ++told) {
             const Told one{.path = "/user/" + std::to_string(told % 3), .text = numbered_text(told)};
             TellResult result = TellResult::Queued;
-            if (told % 4 == 0) {
-                result =
-                    teller->tell_in_place(one.tell(), one.text.size(), [&](std::span<std::byte> payload) {
-                        std::memcpy(payload.data(), one.text.data(), payload.size());
-                    });
-            } else if (told % 501 == 1) { // large, and shared
+            if (told % 501 == 1) { // large, and shared
                 const Slice payload = Slice::copy_of(one.text + std::string(40'000, ' '));
                 Tell large = one.tell();
                 large.payload = payload.bytes();

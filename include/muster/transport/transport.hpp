@@ -103,26 +103,6 @@ struct TellBatchResult {
     TellResult last{};      ///< Queued: all were accepted; else why the next was not. The rest is untried
 };
 
-/// Refers to a callable that fills the memory of a payload. Valid only during the call that it is passed to.
-class PayloadWriter {
-public:
-    template <class Write>
-        requires(!std::same_as<std::remove_cvref_t<Write>, PayloadWriter> &&
-                 std::invocable<Write&, std::span<std::byte>>)
-    PayloadWriter(Write&& write) noexcept // NOLINT(google-explicit-constructor): as a parameter
-        : write_(const_cast<void*>(static_cast<const void*>(std::addressof(write)))),
-          call_([](void* what, std::span<std::byte> payload) {
-              (*static_cast<std::remove_reference_t<Write>*>(what))(payload);
-          }) {
-        detail::refuse_coroutine<Write&, std::span<std::byte>>();
-    }
-    void operator()(std::span<std::byte> payload) const { call_(write_, payload); }
-
-private:
-    void* write_;
-    void (*call_)(void*, std::span<std::byte>);
-};
-
 /// Gathers one thread's tells to one node, and locks the queue once for all. That costs more CPU per tell
 /// than TellRoute::tell, so use it only where many threads contend for that lock. The tells keep their order
 /// among themselves, and with calls of TellRoute that come after a flush(). So call flush() before another
@@ -132,9 +112,6 @@ public:
     virtual ~Teller() = default; ///< flushes
     /// As TellRoute::tell(), but the tell leaves with flush(), or earlier when about 32 KiB have gathered.
     virtual TellResult tell(const Tell& tell) = 0;
-    /// Lets `write` fill a payload of `payload_bytes` bytes right where it is sent from; ignores
-    /// tell.payload. If `write` throws, nothing is told. `write` must not use this Teller.
-    virtual TellResult tell_in_place(const Tell& tell, std::size_t payload_bytes, PayloadWriter write) = 0;
     /// Sends the gathered tells. Call it when the thread has no more to tell at once.
     virtual void flush() = 0;
 };

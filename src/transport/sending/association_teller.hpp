@@ -27,7 +27,6 @@ public:
     explicit AssociationTeller(std::shared_ptr<TellQueues> queues);
     ~AssociationTeller() override;
     TellResult tell(const Tell& tell) override;
-    TellResult tell_in_place(const Tell& tell, std::size_t payload_bytes, PayloadWriter write) override;
     void flush() override;
 
 private:

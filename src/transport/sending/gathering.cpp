@@ -35,15 +35,6 @@ bool Gathering::prepare(const Tell& tell, std::size_t payload_bytes) {
     return true;
 }
 
-bool Gathering::add(const Tell& tell, std::size_t payload_bytes, PayloadWriter write) {
-    if (!prepare(tell, payload_bytes)) return false;
-    const std::uint32_t before = tells_;
-    write({head_.write(chunk_->data() + end_), payload_bytes});
-    MUSTER_ENSURE(tells_ == before, "a payload writer must not send tells through the same Teller");
-    added();
-    return true;
-}
-
 const Gathering::Known* Gathering::look_up(Role role, std::string_view text) {
     auto found = by_text_.find(text);
     if (found == by_text_.end()) {

@@ -52,8 +52,6 @@ public:
         added();
         return true;
     }
-    /// The same with a payload that `write` fills. Nothing is added when that throws.
-    bool add(const Tell& tell, std::size_t payload_bytes, PayloadWriter write);
 
     struct HandedOver {
         std::uint32_t tells = 0;

@@ -55,7 +55,6 @@ void callbacks(Node& node, const ActorAddress& to) {
     node.on_stopped(COROUTINE(ShutdownReason));
     node.on_removals_settled(COROUTINE());
     (void)node.route(to.node()).when_room({}, COROUTINE());
-    node.route(to.node()).teller()->tell_in_place({}, 1, COROUTINE(std::span<std::byte>));
 }
 
 void handlers(Node& node, const Topics::SharedMailbox& mailbox) {

@@ -37,11 +37,8 @@ TellResult tell_in_turn(const ClusterDaemonHandle& daemon, const Address& to, co
     const TellRoute route = daemon.route(to);
     switch (number % 4) {
     case 0: return route.tell_all(tell, {&tell.target_path, 1}).last;
-    case 1: return route.teller()->tell(tell); // it leaves with its Teller
-    case 2:
-        return route.teller()->tell_in_place(tell, tell.payload.size(), [&](std::span<std::byte> payload) {
-            std::ranges::copy(tell.payload, payload.begin());
-        });
+    case 1:
+    case 2: return route.teller()->tell(tell); // it leaves with its Teller
     default: return daemon.tell(to, tell);
     }
 }
