@@ -87,21 +87,6 @@ std::unique_ptr<Teller> TellRoute::teller() const {
     return own ? std::move(own) : std::make_unique<PlainTeller>(*this);
 }
 
-TellBatchResult TellRoute::tell_all(const Tell& tell, std::span<const std::string_view> targets) const {
-    return has_usable_target() ? target_->tell_all(tell, targets) : TellBatchResult{0, TellResult::NoRoute};
-}
-
-TellBatchResult TellRoute::Target::tell_all(const Tell& tell, std::span<const std::string_view> targets) {
-    TellBatchResult done{0, TellResult::Queued};
-    Tell one = tell;
-    for (; done.queued < targets.size(); ++done.queued) {
-        one.target_path = targets[done.queued];
-        done.last = this->tell(one);
-        if (done.last != TellResult::Queued) break;
-    }
-    return done;
-}
-
 TellBatchResult TellRoute::Target::tell_batch(std::span<const Tell> tells) {
     TellBatchResult done{0, TellResult::Queued};
     for (; done.queued < tells.size(); ++done.queued) {

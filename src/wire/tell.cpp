@@ -168,12 +168,6 @@ std::size_t tell_frame_bytes(const InternedTellView& tell) noexcept {
            tell.payload.size();
 }
 
-std::size_t tell_frame_bytes(const TellAllView& tell) noexcept {
-    return frame_header_bytes + 1 + varint_bytes(tell.count) + tell.targets.size() +
-           varint_bytes(tell.manifest) + 1 + (tell.sender ? varint_bytes(*tell.sender) : 0) +
-           varint_bytes(tell.payload.size()) + tell.payload.size();
-}
-
 std::byte* write_tell_head(std::byte* out, const Tell& tell, std::size_t frame_bytes) noexcept {
     out = put_frame_length(out, frame_bytes - frame_header_bytes);
     if (tell.trace_context.empty()) {
@@ -209,16 +203,6 @@ std::byte* write_tell_head(std::byte* out, const InternedTellView& tell, std::si
     out = put_frame_length(out, frame_bytes - frame_header_bytes);
     out = put_kind(out, FrameKind::InternedTell);
     out = put_varint(out, tell.target);
-    out = put_varint(out, tell.manifest);
-    *out++ = std::byte{tell.sender ? std::uint8_t{1} : std::uint8_t{0}};
-    if (tell.sender) out = put_varint(out, *tell.sender);
-    return put_varint(out, tell.payload.size());
-}
-
-std::byte* write_tell_head(std::byte* out, const TellAllView& tell, std::size_t frame_bytes) noexcept {
-    out = put_frame_length(out, frame_bytes - frame_header_bytes);
-    out = put_kind(out, FrameKind::TellAll);
-    out = put_bytes(put_varint(out, tell.count), tell.targets);
     out = put_varint(out, tell.manifest);
     *out++ = std::byte{tell.sender ? std::uint8_t{1} : std::uint8_t{0}};
     if (tell.sender) out = put_varint(out, *tell.sender);

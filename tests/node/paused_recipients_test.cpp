@@ -261,14 +261,12 @@ TEST_F(PausedRecipient, IsRefusedByEveryWayToTellAndUnderEverySpelling) {
     const ActorAddress plain = at("/slow");
     for (const std::string_view path : {plain.path(), plain.text(), exact.path(), exact.text()}) {
         const std::array<Tell, 2> batch{{{.target_path = "/quick"}, {.target_path = path}}};
-        const std::array<std::string_view, 2> targets{"/quick", path};
         EXPECT_EQ(route.tell(batch[1]), TellResult::Full);
         EXPECT_EQ(route.teller()->tell(batch[1]), TellResult::Full);
         // A teller gathers only tells whose texts are interned, as those of the earlier tells are.
         const Tell known{.target_path = path, .manifest = text("").manifest};
         EXPECT_EQ(route.teller()->tell(known), TellResult::Full);
         EXPECT_EQ(route.tell_batch(batch).queued, 1U);
-        EXPECT_EQ(route.tell_all({}, targets).queued, 1U);
     }
     bool has_room = false;
     route.when_room({.target_path = "/slow"}, [&] { has_room = true; }).value();

@@ -159,8 +159,6 @@ TEST_F(NodeSessions, PrioritySurvivesEveryWayToTellAndAsk) {
     arrives("route");
     node(0).route(to).tell_batch({&urgent, 1});
     arrives("tell_batch");
-    node(0).route(to).tell_all(urgent, {&urgent.target_path, 1});
-    arrives("tell_all");
     node(0).route(to).teller()->tell(urgent);
     arrives("Teller");
     node(0).async_tell(to, urgent, boost::asio::deferred)(replies.token());

@@ -196,15 +196,12 @@ TEST_F(Sinks, RepliesPassAPausedLaneAndCannotBePaused) {
         return Tell{.target_path = path, .payload = payload_of(said), .reply = true};
     };
     const std::array batch{reply("batch")};
-    const std::array<std::string_view, 1> targets{path};
     EXPECT_EQ(node(0).tell(worker(1), reply("tell")), TellResult::Queued);
     settle();
     EXPECT_EQ(route.tell_batch(batch).queued, 1U);
-    EXPECT_EQ(route.tell_all(reply("all"), targets).queued, 1U);
     EXPECT_EQ(route.teller()->tell(reply("teller")), TellResult::Queued);
     settle();
-    EXPECT_EQ(sinks[1]->tells,
-              (Texts{"/user/worker tell", "/user/worker batch", "/user/worker all", "/user/worker teller"}));
+    EXPECT_EQ(sinks[1]->tells, (Texts{"/user/worker tell", "/user/worker batch", "/user/worker teller"}));
 }
 
 TEST_F(Sinks, AFullMailboxRejectsRepliesBeyondItsReserveAndHoldsUpNoAsk) {

@@ -380,12 +380,12 @@ TEST_F(Workers, EveryWayToTellKeepsTheOrder) {
         record(path, on_worker(1), at);
         const TellRoute route = node(1).route(world.address_of(at));
         run_on(1, 0, [&] {
-            const std::array<std::string_view, 1> targets{path};
+            const std::array batch{Tell{.target_path = path, .payload = payload_of("4")}};
             node(1).tell(worker(at), text("0"));
             route.tell({.target_path = path, .payload = payload_of("1")});
             node(1).async_tell(worker(at), text("2"), replies.token());
             node(1).tell(worker(at), text("3"));
-            route.tell_all(text("4"), targets);
+            route.tell_batch(batch);
             route.teller()->tell({.target_path = path, .payload = payload_of("5")});
             node(1).async_ask(worker(at), text("6"), 1s, asks.token());
             node(1).tell(world.address_of(at), {.target_path = path, .payload = payload_of("7")});

@@ -43,9 +43,6 @@ protected:
                 [route](const Tell& one) {
                     return route.tell_batch({&one, 1}).queued == 1;
                 },
-                [route](const Tell& one) {
-                    return route.tell_all(one, {&one.target_path, 1}).queued == 1;
-                },
                 [teller, flushed](const Tell& one) { return flushed(teller->tell(one)); },
                 [this, teller, flushed](Tell one) {
                     const ActorAddress to = actor(one.target_path);

@@ -333,44 +333,6 @@ TEST_P(Tells, OfATellerAreFullAtTheLimitAndNotLostThere) {
     stop(*b);
 }
 
-/// With small and large payloads, to recipients that were told before and to new ones.
-TEST_P(Tells, ToAllReachEachRecipientOnceAndInOrder) {
-    auto a = node();
-    auto sink = std::make_shared<BatchSink>();
-    auto listening = TcpClusterTransport::listen(*runtime_, options());
-    RecordingHandler handler;
-    listening.value()->start(handler, sink);
-    const TellRoute route = a->transport->route(listening.value()->self().address());
-    std::vector<std::string> paths;
-    for (int i = 0; i < 600; ++i) paths.push_back("/user/" + numbered_text(i));
-    const std::vector<std::string_view> targets{paths.begin(), paths.end()};
-    char letter = 'a';
-    for (const std::size_t size : {10U, 10U, 6'000U, 60'000U}) {
-        const std::string text(size, letter);
-        const std::size_t before = sink->texts.size();
-        const std::int64_t bytes = metric("transport.bytes.sent");
-        const TellBatchResult told = route.tell_all(Told{.text = text}.tell(), targets);
-        EXPECT_EQ(told.last, TellResult::Queued);
-        EXPECT_EQ(told.queued, targets.size());
-        ASSERT_TRUE(run_until([&] { return sink->texts.size() == before + targets.size(); }));
-        for (std::size_t i = 0; i < targets.size(); ++i) {
-            ASSERT_EQ(sink->paths[before + i], paths[i]);
-            ASSERT_EQ(sink->texts[before + i], text);
-        }
-        if (letter++ >= 'c') { // all recipients have numbers by now
-            // In real time, the number of segments and acknowledgements depends on the machine.
-            const std::size_t overhead_max = GetParam().simulated ? 3000 : size;
-            EXPECT_LT(metric("transport.bytes.sent") - bytes,
-                      static_cast<std::int64_t>(3 * size + overhead_max))
-                << "the payload travels three times, for 256 recipients each";
-        }
-        sink->kept.clear();
-    }
-    EXPECT_EQ(metric("transport.tells.sent"), metric("transport.tells.delivered"));
-    stop(*a);
-    listening.value().reset();
-}
-
 TEST_P(Tells, ToAllCountOnceHoweverManyRecipientsKeepThem) {
     auto with = options();
     with.retained_bytes_max = 4U << 20U;

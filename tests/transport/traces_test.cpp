@@ -75,12 +75,12 @@ TEST_P(Traces, ArriveWithTheirTellAndWithNoOther) {
 }
 
 TEST_P(Traces, ArriveByEveryWayToTell) {
-    const std::vector<std::string_view> both{"/a", "/b"};
+    const std::vector both{tell("/a"), tell("/b")};
     const std::string large(400'000, 'x'); // goes in parts
     const auto teller = route_.teller();
     for (int round = 0; round < 2; ++round) {
         sink_->seen.clear();
-        EXPECT_EQ(route_.tell_all(tell(""), both).queued, 2U);
+        EXPECT_EQ(route_.tell_batch(both).queued, 2U);
         EXPECT_EQ(teller->tell(tell("/c")), TellResult::Queued);
         teller->flush();
         here_->transport->tell_when_room(there_->self().address(), tell("/d"), [](TellResult) {});

@@ -131,9 +131,6 @@ public:
     /// Sends several tells in order, and stops at the first that is not accepted. Costs less than as many
     /// calls of tell().
     TellBatchResult tell_batch(std::span<const Tell> tells) const;
-    /// Sends one tell to each of `targets`, which are paths on that node; ignores tell.target_path. The
-    /// payload travels once for up to 256 targets, if the peer supports that. Stops as tell_batch() does.
-    TellBatchResult tell_all(const Tell& tell, std::span<const std::string_view> targets) const;
     /// After Full: calls back once, when it is worth sending `refused` again. That is when a quarter of its
     /// queue is free and it fits, or when the answer would be NoRoute; soon, if that is so already. The tell
     /// is neither kept nor sent, and no room is reserved, so the next answer may be Full again.
@@ -160,7 +157,6 @@ public:
     virtual ~Target() = default;
     virtual TellResult tell(const Tell& tell) = 0;
     virtual TellBatchResult tell_batch(std::span<const Tell> tells);
-    virtual TellBatchResult tell_all(const Tell& tell, std::span<const std::string_view> targets);
     /// The default answers Errc::not_supported.
     virtual result<void> when_room(const Tell& refused, UniqueFunction<void()> callback);
     /// Null if a Teller would be no faster than tell().

@@ -92,7 +92,6 @@ bool tell_is_sendable(const Tell& tell, std::size_t frame_bytes_max = frame_byte
 /// Bytes of the whole frame, length prefix included. A tell with a trace context has the frame TracedTell.
 std::size_t tell_frame_bytes(const Tell& tell) noexcept;
 std::size_t tell_frame_bytes(const InternedTellView& tell) noexcept;
-std::size_t tell_frame_bytes(const TellAllView& tell) noexcept;
 /// Writes the whole frame; `frame_bytes` is tell_frame_bytes(tell). Answers the end.
 std::byte* write_tell(std::byte* out, const Tell& tell, std::size_t frame_bytes) noexcept;
 std::byte* write_tell(std::byte* out, const InternedTellView& tell, std::size_t frame_bytes) noexcept;
@@ -116,7 +115,6 @@ inline std::size_t tell_head_bytes(const InternedTellView& tell) noexcept {
 }
 std::byte* write_tell_head(std::byte* out, const Tell& tell, std::size_t frame_bytes) noexcept;
 std::byte* write_tell_head(std::byte* out, const InternedTellView& tell, std::size_t frame_bytes) noexcept;
-std::byte* write_tell_head(std::byte* out, const TellAllView& tell, std::size_t frame_bytes) noexcept;
 std::byte* write_tell_tail(std::byte* out, const Tell& tell) noexcept;
 
 /// The whole frame of a Define, whose text is UTF-8 already.

@@ -26,7 +26,6 @@ public:
         return queue_for(tell).tell(tell);
     }
     TellBatchResult tell_batch(std::span<const Tell> tells) override;
-    TellBatchResult tell_all(const Tell& tell, std::span<const std::string_view> targets) override;
     /// As tell(), for a message about a watch. Only the node's loop.
     TellResult tell_watch_message(const Tell& message);
     std::unique_ptr<Teller> teller() override;

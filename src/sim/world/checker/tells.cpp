@@ -36,7 +36,7 @@ TellResult tell_in_turn(const ClusterDaemonHandle& daemon, const Address& to, co
                         std::uint64_t number) {
     const TellRoute route = daemon.route(to);
     switch (number % 4) {
-    case 0: return route.tell_all(tell, {&tell.target_path, 1}).last;
+    case 0: return route.tell_batch({&tell, 1}).last;
     case 1:
     case 2: return route.teller()->tell(tell); // it leaves with its Teller
     default: return daemon.tell(to, tell);
