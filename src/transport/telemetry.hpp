@@ -190,7 +190,7 @@ constexpr MetricRow transport_metrics[] = {
      "received, and on their way from an I/O loop when their sender was quarantined; they are not confirmed"},
     {{"transport.messages.dropped.shutdown", "transport.tells.dropped.shutdown"},
      Kind::Counter,
-     "queued when the transport closed, or held by a `Teller` when its route closed"},
+     "queued when the transport closed, or gathered by a worker when its route closed"},
     {{"transport.tells.sent"},
      Kind::Counter,
      "tells taken for writing, with local ones and without retransmissions"},

@@ -67,26 +67,6 @@ result<void> TellRoute::Target::when_room(const Tell& /*refused*/, UniqueFunctio
     return Error{Errc::not_supported, "when_room", "this transport does not report room: use async_tell"};
 }
 
-namespace {
-
-/// The Teller of a transport that has none of its own.
-class PlainTeller final : public Teller {
-public:
-    explicit PlainTeller(TellRoute route) noexcept : route_(std::move(route)) {}
-    TellResult tell(const Tell& tell) override { return route_.tell(tell); }
-    void flush() override {}
-
-private:
-    const TellRoute route_;
-};
-
-} // namespace
-
-std::unique_ptr<Teller> TellRoute::teller() const {
-    std::unique_ptr<Teller> own = has_usable_target() ? target_->teller() : nullptr;
-    return own ? std::move(own) : std::make_unique<PlainTeller>(*this);
-}
-
 TellBatchResult TellRoute::Target::tell_batch(std::span<const Tell> tells) {
     TellBatchResult done{0, TellResult::Queued};
     for (; done.queued < tells.size(); ++done.queued) {

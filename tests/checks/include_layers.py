@@ -161,7 +161,7 @@ def layer_of(path):
                 'entity_store.hpp': 'entity_store', 'memory_entity_store.hpp': 'entity_store'}.get(rest[1], 'sharding')
     if parts[:2] == ('src', 'transport'):
         # Its interfaces to the node.
-        if rest[1] in ('flush_report.hpp', 'node_interface.hpp', 'loop_receiver.hpp',
+        if rest[1] in ('flush_report.hpp', 'node_interface.hpp', 'loop_receiver.hpp', 'teller.hpp',
                        'route_queues.hpp', 'open_port.hpp'):
             return 'transport'
         return 'transport/wiring' if len(rest) == 2 or rest[1] == 'loops' else f'transport/{rest[1]}'

@@ -3,6 +3,7 @@
 #include "net/worker_loops.hpp"
 #include "node/common/exit_deadline.hpp"
 #include "node/node_internals.hpp"
+#include "transport/teller.hpp"
 #include <boost/asio/io_context.hpp>
 #include <gmock/gmock.h>
 #include <muster/node/responder.hpp>
@@ -28,6 +29,9 @@ protected:
         log = (*world)[0].log;
     }
     Node& node(std::size_t at) { return *(*world)[at].node; }
+    std::unique_ptr<Teller> teller_of(std::size_t at) {
+        return teller_for(NodeInternals{node(at)}.route(jobs.node()));
+    }
     bool has_ended() { return !(*world)[0].running(); }
     auto work(Duration call_time) {
         return [this, call_time](const Delivery& job) -> awaitable<void> {
@@ -178,7 +182,7 @@ TEST_P(LeaveRounds, WaitOnlyBrieflyForATellerThatIsNotFlushed) {
     add_backlog(1, 1);
     std::uint64_t reported = 0;
     node(1).on_session_ended([&reported](const SessionEnd& end) { reported += end.unconfirmed; }).detach();
-    const std::unique_ptr<Teller> teller = node(1).route(jobs.node()).teller();
+    const std::unique_ptr<Teller> teller = teller_of(1);
     ASSERT_EQ(teller->tell({.target_path = "/jobs"}), TellResult::Queued);
     leave();
     expect_no_loss();
@@ -212,7 +216,7 @@ TEST_P(LeaveRounds, WaitForATellerUntilItFlushesOrIsRefused) {
     std::vector<std::unique_ptr<Teller>> tellers;
     for (const std::size_t from : {1U, 2U}) {
         add_backlog(from, 1);
-        tellers.push_back(node(from).route(jobs.node()).teller());
+        tellers.push_back(teller_of(from));
         ASSERT_EQ(tellers.back()->tell(job), TellResult::Queued);
         ++accepted;
     }
@@ -227,7 +231,7 @@ TEST_P(LeaveRounds, HaveTheSenderReportGatheredTellsThatTheyDoNotKnowOf) {
     serve(1ms);
     std::uint64_t reported = 0;
     node(2).on_session_ended([&reported](const SessionEnd& end) { reported += end.unconfirmed; }).detach();
-    const std::unique_ptr<Teller> teller = node(2).route(jobs.node()).teller();
+    const std::unique_ptr<Teller> teller = teller_of(2);
     ASSERT_EQ(teller->tell({.target_path = jobs.path()}), TellResult::Queued); // without a session
     leave();
     teller->flush();

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// A slow recipient holds back only its own messages.
 #include "node/node_internals.hpp"
+#include "transport/teller.hpp"
 #include <algorithm>
 #include <boost/asio/io_context.hpp>
 #include <deque>
@@ -257,15 +258,16 @@ TEST_P(PausedRecipientOf, HoldsTheLaneBeyondTheBudgetAndLosesNothing) {
 TEST_F(PausedRecipient, IsRefusedByEveryWayToTellAndUnderEverySpelling) {
     Slow& slow = start_paused();
     const TellRoute route = node(0).route((*world)[1].address);
+    const TellRoute direct = NodeInternals{node(0)}.route((*world)[1].address);
     const ActorAddress exact = ActorAddress::of_incarnation(node(1).unique_address(), "/slow").value();
     const ActorAddress plain = at("/slow");
     for (const std::string_view path : {plain.path(), plain.text(), exact.path(), exact.text()}) {
         const std::array<Tell, 2> batch{{{.target_path = "/quick"}, {.target_path = path}}};
         EXPECT_EQ(route.tell(batch[1]), TellResult::Full);
-        EXPECT_EQ(route.teller()->tell(batch[1]), TellResult::Full);
+        EXPECT_EQ(teller_for(direct)->tell(batch[1]), TellResult::Full);
         // A teller gathers only tells whose texts are interned, as those of the earlier tells are.
         const Tell known{.target_path = path, .manifest = text("").manifest};
-        EXPECT_EQ(route.teller()->tell(known), TellResult::Full);
+        EXPECT_EQ(teller_for(direct)->tell(known), TellResult::Full);
         EXPECT_EQ(route.tell_batch(batch).queued, 1U);
     }
     bool has_room = false;

@@ -2,6 +2,7 @@
 /// Sessions and the priority lane, as an application sees them.
 #include "node/messaging/session_observers.hpp"
 #include "node_pair.hpp"
+#include "transport/teller.hpp"
 #include <boost/asio/deferred.hpp>
 #include <stdexcept>
 
@@ -159,7 +160,7 @@ TEST_F(NodeSessions, PrioritySurvivesEveryWayToTellAndAsk) {
     arrives("route");
     node(0).route(to).tell_batch({&urgent, 1});
     arrives("tell_batch");
-    node(0).route(to).teller()->tell(urgent);
+    teller_for(node(0).route(to))->tell(urgent);
     arrives("Teller");
     node(0).async_tell(to, urgent, boost::asio::deferred)(replies.token());
     arrives("async_tell");

@@ -2,6 +2,7 @@
 /// What an actor system with its own mailboxes needs: watches, the reply lane, room, and incarnations.
 #include "base/split_mix64.hpp"
 #include "node_pair.hpp"
+#include "transport/teller.hpp"
 
 namespace muster::test {
 namespace {
@@ -199,7 +200,7 @@ TEST_F(Sinks, RepliesPassAPausedLaneAndCannotBePaused) {
     EXPECT_EQ(node(0).tell(worker(1), reply("tell")), TellResult::Queued);
     settle();
     EXPECT_EQ(route.tell_batch(batch).queued, 1U);
-    EXPECT_EQ(route.teller()->tell(reply("teller")), TellResult::Queued);
+    EXPECT_EQ(teller_for(route)->tell(reply("teller")), TellResult::Queued);
     settle();
     EXPECT_EQ(sinks[1]->tells, (Texts{"/user/worker tell", "/user/worker batch", "/user/worker teller"}));
 }

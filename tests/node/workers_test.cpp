@@ -314,18 +314,6 @@ TEST_F(Workers, LargePayloadsCountTowardsTheSharedBound) {
     EXPECT_EQ(node(1).worker_statuses()[0].waiting_bytes, 0U);
 }
 
-TEST_F(Workers, ATellersFlushSendsWhatWasGathered) {
-    start_workers();
-    record(path, std::nullopt, 0);
-    run_on(1, 0, [&] {
-        const auto teller = node(1).route(world.address_of(0)).teller();
-        teller->tell({.target_path = path, .payload = payload_of("0")});
-        teller->flush();
-        loop(1, 0).spend(1s);
-    });
-    EXPECT_EQ(seen[path], numbers_below(1)) << "the worker is still busy";
-}
-
 TEST_F(Workers, LocalTellsKeepTheirOrderWhenTheHandlerIsRegisteredBetweenThem) {
     start_workers();
     world[1].runtime->spend(150ms);
@@ -386,7 +374,7 @@ TEST_F(Workers, EveryWayToTellKeepsTheOrder) {
             node(1).async_tell(worker(at), text("2"), replies.token());
             node(1).tell(worker(at), text("3"));
             route.tell_batch(batch);
-            route.teller()->tell({.target_path = path, .payload = payload_of("5")});
+            route.tell({.target_path = path, .payload = payload_of("5")});
             node(1).async_ask(worker(at), text("6"), 1s, asks.token());
             node(1).tell(world.address_of(at), {.target_path = path, .payload = payload_of("7")});
         });

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /// A bystander's messages pass the backlog of a stream.
 #include "backlog_fixture.hpp"
+#include "node/node_internals.hpp"
+#include "transport/teller.hpp"
 #include <muster/sharding/entities.hpp>
 #include <muster/sharding/topics.hpp>
 #include <random>
@@ -32,7 +34,7 @@ protected:
     /// The ways that answer Full.
     std::vector<Send> ways_to_tell() {
         const TellRoute route = sender().route(peer());
-        const std::shared_ptr<Teller> teller = route.teller();
+        const std::shared_ptr<Teller> teller = teller_for(NodeInternals{sender()}.route(peer()));
         const auto flushed = [teller](TellResult told) {
             teller->flush();
             return is_queued(told);

@@ -4,6 +4,7 @@
 #include "../node/lease_support.hpp"
 #include "../support/forked.hpp"
 #include "echo_node.hpp"
+#include "transport/teller.hpp"
 
 #include <boost/asio/bind_executor.hpp>
 #include <boost/asio/io_context.hpp>
@@ -245,7 +246,7 @@ TEST_P(ForkedNodes, AChildsCallsFailAndNameTheRemedy) {
         [] {
             BusyNodes nodes{GetParam()};
             const TellRoute route = nodes.client->route(nodes.server->address());
-            const auto teller = route.teller();
+            const auto teller = teller_for(route);
             const pid_t child = fork_child([&] {
                 const Tell hello{.target_path = "/user/echo"};
                 demand(route.tell(hello) == TellResult::NoRoute, "a route refuses");

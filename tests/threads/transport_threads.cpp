@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Tells from many threads while associations connect, close, lose their peer and die.
+#include "transport/teller.hpp"
 #include <array>
 #include <atomic>
 #include <cstring>
@@ -175,7 +176,7 @@ TEST_F(TransportThreads, EachThreadsTellsArriveInOrderWhileTheLinkClosesAndOpens
     for (int t = 0; t < threads; ++t)
         tellers.emplace_back([&, t] {
             const TellRoute route = a->route(to);
-            const std::unique_ptr<Teller> teller = route.teller();
+            const std::unique_ptr<Teller> teller = teller_for(route);
             std::binary_semaphore room{0};
             for (int i = 1; i <= each; ++i) {
                 const std::array<int, 2> text{t, i};
@@ -218,7 +219,7 @@ TEST_F(TransportThreads, NoTellArrivesTwiceWhileThePeerDiesAndReturns) {
     std::vector<std::thread> tellers;
     for (int t = 0; t < 3; ++t)
         tellers.emplace_back([&, t] {
-            const std::unique_ptr<Teller> teller = a->route(to).teller();
+            const std::unique_ptr<Teller> teller = teller_for(a->route(to));
             for (int i = 1; !stop; ++i) {
                 const std::array<int, 2> text{t, i};
                 const TellResult result = t == 0 ? teller->tell(tell_of(text)) : a->tell(to, tell_of(text));
@@ -264,7 +265,7 @@ TEST_F(TransportThreads, RoutesMayBeToldThroughWhileTransportAndRuntimeDie) {
     std::vector<std::thread> tellers;
     for (int t = 0; t < 3; ++t)
         tellers.emplace_back([&, t] {
-            const std::unique_ptr<Teller> teller = route.teller();
+            const std::unique_ptr<Teller> teller = teller_for(route);
             for (int i = 1; !stop; ++i) {
                 const std::array<int, 2> text{t, i};
                 const TellResult result = t == 0 ? teller->tell(tell_of(text)) : route.tell(tell_of(text));

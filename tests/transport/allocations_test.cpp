@@ -7,6 +7,7 @@
 #include "link/tell_reader.hpp"
 #include "transport/sending/large_tells.hpp"
 #include "transport/sending/outbox.hpp"
+#include "transport/teller.hpp"
 
 #include <array>
 #include <functional>
@@ -90,7 +91,7 @@ TEST_P(TellAllocations, AreNoneForTheTeller) {
 }
 
 TEST_P(TellAllocations, AreNoneForATellerEither) {
-    const std::unique_ptr<Teller> teller = route_.teller();
+    const std::unique_ptr<Teller> teller = teller_for(route_);
     for (int round = 0; round < 12; ++round) {
         if (round >= 2) {
             ASSERT_TRUE(acknowledged());

@@ -2,6 +2,7 @@
 /// Tells in batches and with interned texts (wire.md, Interned tells), between two nodes.
 #include "harness.hpp"
 #include "raw_peer.hpp"
+#include "transport/teller.hpp"
 
 #include <algorithm>
 #include <map>
@@ -254,7 +255,7 @@ TEST_P(Tells, OfATellerArriveInOrderWithThoseThatGoByThemselves) {
     auto a = node();
     auto b = node();
     const TellRoute route = a->transport->route(b->address());
-    const std::unique_ptr<Teller> teller = route.teller();
+    const std::unique_ptr<Teller> teller = teller_for(route);
     constexpr int all = 3000;
     int told = 0;
     const auto tell_some = [&](int until) {
@@ -300,7 +301,7 @@ TEST_P(Tells, OfATellerLeaveWithIt) {
     const TellRoute route = a->transport->route(b->address());
     route.tell(Told{}.tell());
     ASSERT_TRUE(run_until([&] { return b->sink->count() == 1; }));
-    std::unique_ptr<Teller> teller = route.teller();
+    std::unique_ptr<Teller> teller = teller_for(route);
     for (int i = 0; i < 10; ++i) ASSERT_EQ(teller->tell(Told{}.tell()), TellResult::Queued);
     teller.reset();
     EXPECT_TRUE(run_until([&] { return b->sink->count() == 11; }));
@@ -316,7 +317,7 @@ TEST_P(Tells, OfATellerAreFullAtTheLimitAndNotLostThere) {
     const TellRoute route = a->transport->route(b->address());
     route.tell(Told{}.tell());
     ASSERT_TRUE(run_until([&] { return b->sink->count() == 1; }));
-    const std::unique_ptr<Teller> teller = route.teller();
+    const std::unique_ptr<Teller> teller = teller_for(route);
     std::size_t told = 1;
     const Told large{.text = std::string(1000, 'x')};
     while (told < 10'000 && teller->tell(large.tell()) == TellResult::Queued) ++told;

@@ -3,6 +3,7 @@
 #include "harness.hpp"
 #include "link/frame_reader.hpp"
 #include "transport/sending/outbox.hpp"
+#include "transport/teller.hpp"
 
 #include <muster/wire/frame.hpp>
 #include <string>
@@ -77,7 +78,7 @@ TEST_P(Traces, ArriveWithTheirTellAndWithNoOther) {
 TEST_P(Traces, ArriveByEveryWayToTell) {
     const std::vector both{tell("/a"), tell("/b")};
     const std::string large(400'000, 'x'); // goes in parts
-    const auto teller = route_.teller();
+    const auto teller = teller_for(route_);
     for (int round = 0; round < 2; ++round) {
         sink_->seen.clear();
         EXPECT_EQ(route_.tell_batch(both).queued, 2U);

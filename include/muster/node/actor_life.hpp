@@ -30,7 +30,7 @@ public:
 
     /// All watchers get ActorFate::Ended and `reason`, which is any bytes. So do watches that arrive later,
     /// for as long as the sink returns this object. The notice follows the ordinary tells that are queued by
-    /// now, so flush a Teller first. Only the first call counts.
+    /// now. Only the first call counts.
     ///
     /// Error: too_large for more than reason_bytes_max bytes. It has then ended without a reason.
     result<void> end(std::string_view reason = {});

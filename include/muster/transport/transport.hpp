@@ -103,19 +103,6 @@ struct TellBatchResult {
     TellResult last{};      ///< Queued: all were accepted; else why the next was not. The rest is untried
 };
 
-/// Gathers one thread's tells to one node, and locks the queue once for all. That costs more CPU per tell
-/// than TellRoute::tell, so use it only where many threads contend for that lock. The tells keep their order
-/// among themselves, and with calls of TellRoute that come after a flush(). So call flush() before another
-/// thread tells the same recipient in the name of the same sender.
-class Teller {
-public:
-    virtual ~Teller() = default; ///< flushes
-    /// As TellRoute::tell(), but the tell leaves with flush(), or earlier when about 32 KiB have gathered.
-    virtual TellResult tell(const Tell& tell) = 0;
-    /// Sends the gathered tells. Call it when the thread has no more to tell at once.
-    virtual void flush() = 0;
-};
-
 /// The way to one node, resolved once. An actor system keeps one per remote system, so that a tell needs no
 /// look-up. Copyable, for any thread. May outlive the transport, and then answers NoRoute.
 class TellRoute {
@@ -140,8 +127,6 @@ public:
     /// Errors: limit_reached (room_waiters_max), closed (this node has stopped, or the route is empty),
     /// invalid_argument (no callback), not_supported (an application's transport without this function).
     result<void> when_room(const Tell& refused, UniqueFunction<void()> callback) const;
-    /// A new Teller, never null. Each thread needs its own.
-    std::unique_ptr<Teller> teller() const;
     explicit operator bool() const noexcept { return target_ != nullptr; }
 
 private:
@@ -159,8 +144,6 @@ public:
     virtual TellBatchResult tell_batch(std::span<const Tell> tells);
     /// The default answers Errc::not_supported.
     virtual result<void> when_room(const Tell& refused, UniqueFunction<void()> callback);
-    /// Null if a Teller would be no faster than tell().
-    virtual std::unique_ptr<Teller> teller() { return nullptr; }
 
 private:
     friend class TellRoute;

@@ -4,8 +4,9 @@
 #include "addressed_tells.hpp"
 #include "base/fork.hpp"
 #include "gathering.hpp"
+#include "transport/teller.hpp"
 #include <memory>
-#include <muster/transport/transport.hpp>
+#include <utility>
 
 namespace muster::transport {
 
@@ -50,6 +51,17 @@ private:
     Gathering gathering_;
     bool has_batch_ = false;             ///< batches_ counts it, until hand_over()
     const char* plain_target_ = nullptr; ///< the last one that was not the view of an address
+};
+
+/// The Teller of a route without an association.
+class PlainTeller final : public Teller {
+public:
+    explicit PlainTeller(TellRoute route) noexcept : route_(std::move(route)) {}
+    TellResult tell(const Tell& tell) override { return route_.tell(tell); }
+    void flush() override {}
+
+private:
+    const TellRoute route_;
 };
 
 } // namespace muster::transport

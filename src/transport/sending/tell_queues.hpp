@@ -28,7 +28,6 @@ public:
     TellBatchResult tell_batch(std::span<const Tell> tells) override;
     /// As tell(), for a message about a watch. Only the node's loop.
     TellResult tell_watch_message(const Tell& message);
-    std::unique_ptr<Teller> teller() override;
     result<void> when_room(const Tell& refused, UniqueFunction<void()> callback) override {
         if (may_be_paused(refused)) return paused_->when_room({refused, std::move(callback)});
         return queue_for(refused).when_room({refused, std::move(callback)});

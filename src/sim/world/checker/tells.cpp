@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // An application's tells: numbered by their sender, checked where they arrive.
+#include "node/node_internals.hpp"
 #include "state.hpp"
+#include "transport/teller.hpp"
 #include <algorithm>
 #include <array>
 #include <cstring>
@@ -31,14 +33,13 @@ std::byte filling(std::uint64_t number, std::size_t at) {
     return static_cast<std::byte>((number * 0x9e3779b97f4a7c15ULL >> 32U) + at);
 }
 
-/// In one of the ways that an application has, as the number has it.
+/// In one of the ways of an application or a worker, as the number has it.
 TellResult tell_in_turn(const ClusterDaemonHandle& daemon, const Address& to, const Tell& tell,
                         std::uint64_t number) {
-    const TellRoute route = daemon.route(to);
     switch (number % 4) {
-    case 0: return route.tell_batch({&tell, 1}).last;
+    case 0: return daemon.route(to).tell_batch({&tell, 1}).last;
     case 1:
-    case 2: return route.teller()->tell(tell); // it leaves with its Teller
+    case 2: return teller_for(NodeInternals{daemon}.route(to))->tell(tell); // it leaves with its Teller
     default: return daemon.tell(to, tell);
     }
 }
