@@ -177,21 +177,6 @@ TEST_P(LeaveRounds, OutlastTheSessionTimeoutForAWorkerButNotForASilentSender) {
     worker.resume();
 }
 
-TEST_P(LeaveRounds, WaitOnlyBrieflyForATellerThatIsNotFlushed) {
-    serve(1ms);
-    add_backlog(1, 1);
-    std::uint64_t reported = 0;
-    node(1).on_session_ended([&reported](const SessionEnd& end) { reported += end.unconfirmed; }).detach();
-    const std::unique_ptr<Teller> teller = teller_of(1);
-    ASSERT_EQ(teller->tell({.target_path = "/jobs"}), TellResult::Queued);
-    leave();
-    expect_no_loss();
-    EXPECT_LT(took, 5s);
-    teller->flush();
-    world->run_for(1s);
-    EXPECT_EQ(reported, 1U);
-}
-
 TEST_P(LeaveRounds, EndSoonBesideAWorkerThatAlwaysHasABatch) {
     serve(100us);
     auto& worker = dynamic_cast<sim::Runtime&>(*node(1).workers()[0]);

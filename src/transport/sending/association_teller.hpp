@@ -44,12 +44,11 @@ private:
 
     const std::shared_ptr<TellQueues> queues_;
     const ForkStamp fork_stamp_{};
-    LaneQueue& lane_;                     ///< the ordinary one
-    std::atomic<std::uint16_t>& batches_; ///< the lane's count for this kind of Teller
+    LaneQueue& lane_; ///< the ordinary one
     // At most one of these has tells.
     AddressedTells addressed_;
     Gathering gathering_;
-    bool has_batch_ = false;             ///< batches_ counts it, until hand_over()
+    bool has_batch_ = false;             ///< the lane counts it, until hand_over()
     const char* plain_target_ = nullptr; ///< the last one that was not the view of an address
 };
 
