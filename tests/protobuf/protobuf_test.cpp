@@ -3,7 +3,7 @@
 #include <awards.pb.h>
 #include <gtest/gtest.h>
 #include <muster/muster.hpp>
-#include <muster/sharding/typed.hpp>
+#include <muster/node/typed.hpp>
 
 #include "../../src/examples/protobuf/serializer.hpp"
 
@@ -27,15 +27,6 @@ std::shared_ptr<muster::wire::Codec> codec_of() {
     return codec;
 }
 
-/// Knows only the old message.
-struct Player : muster::TypedEntity<Player, OldAward> {
-    using TypedEntity::TypedEntity;
-    static OldAward on(OldAward won) {
-        won.set_points(2 * won.points());
-        return won;
-    }
-};
-
 TEST(Protobuf, AppendsExactlyItsOwnBytesToTheSink) {
     for (const NewAward& sent : {NewAward{}, award(7, "win"), award(-1, std::string(200'000, 'x'))}) {
         muster::wire::PayloadSink sink;
@@ -57,21 +48,26 @@ TEST(Protobuf, BadBytesGetAnErrorThatNamesManifestAndType) {
     EXPECT_EQ(error.subject, "manifest \"award\", awards.NewAward");
 }
 
-TEST(Protobuf, AnOldEntityAnswersANewNodeAndKeepsTheFieldThatItDoesNotKnow) {
+TEST(Protobuf, AnOldHandlerAnswersANewNodeAndKeepsTheFieldThatItDoesNotKnow) {
     const auto runtime = muster::make_runtime().value();
     auto old_node = muster::start_node(*runtime, "test", "127.0.0.1:0").value();
     auto new_node =
         muster::start_node(*runtime, "test", "127.0.0.1:0", {old_node.address().host_port()}).value();
-    const auto old_types = codec_of<OldAward>();
-    const auto create = [&](const muster::EntityStart&) { return std::make_unique<Player>(*old_types); };
-    const auto host = muster::Entities::start(old_node, {.name = "players"}, {.create = create}).value();
-    const auto proxy = muster::Entities::start_proxy(new_node, {.name = "players"}).value();
+    const auto twice = [](OldAward won) {
+        won.set_points(2 * won.points());
+        return won;
+    };
+    muster::TypedNode old_types{old_node, codec_of<OldAward>()};
+    const auto handler = old_types.receive<OldAward>("/user/ada", twice).value();
 
     muster::result<NewAward> reply;
-    const muster::Typed players{proxy, codec_of<NewAward>()};
-    players.async_ask<NewAward>("ada", award(21, "win"), 60s, [&](muster::result<NewAward> answer) {
+    const auto keep = [&](muster::result<NewAward> answer) {
         reply = std::move(answer);
         runtime->stop();
+    };
+    muster::TypedNode new_types{new_node, codec_of<NewAward>()};
+    new_node.async_up([&](const muster::result<void>& /*up*/) {
+        new_types.async_ask<NewAward>(old_node.actor("/user/ada"), award(21, "win"), 60s, keep);
     });
     runtime->run();
     ASSERT_TRUE(reply) << reply.error().message();

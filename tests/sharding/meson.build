@@ -3,7 +3,7 @@
 sharding_test_kwargs = {'objects': world_objects, 'cpp_args': test_args, 'override_options': test_units}
 sharding_test_dependencies = [node_world, muster_runtime, gmock, threads]
 test('sharding', executable('muster-sharding-tests',
-    files('entities_test.cpp', 'entity_table_test.cpp', 'singleton_test.cpp', 'typed_sharding_test.cpp',
+    files('entities_test.cpp', 'entity_table_test.cpp', 'singleton_test.cpp',
           'placement_test.cpp', 'slow_hooks_test.cpp', 'workers_test.cpp', 'fair_queues_test.cpp', 'order_across_recipients_test.cpp',
           'group_bad_input_test.cpp', 'group_test.cpp', 'leave_test.cpp', 'gateway_test.cpp', 'protocol_test.cpp', 'protocol_cost_test.cpp',
           'group_hosts_test.cpp', 'availability_test.cpp', 'crash_loop_test.cpp', 'failover_after_test.cpp', 'placed_entities_test.cpp',

@@ -58,5 +58,30 @@ TEST_F(SingletonNodes, MovesToTheOldestHostWithItsStateAndMessages) {
     EXPECT_GT(singletons.at(2).token().value(), first);
 }
 
+TEST_F(EntityNodes, AwaitedTellsReachAnEntityAndASingleton) {
+    form(2);
+    std::vector<std::string> received;
+    const auto single =
+        Singleton::start(world[0].daemon(), {.name = "single"},
+                         {.begin = [](const ShardStart&) {},
+                          .end = [] { return std::string{}; },
+                          .receive = [&](const Delivery& message) { received.emplace_back(message.text()); }})
+            .value();
+    int queued = 0;
+    const auto note = [&](const result<void>& outcome) { queued += outcome ? 1 : 0; };
+    types.at(0).async_tell("bob", {}, 5s, note);
+    single.async_tell(text("plain"), 5s, note);
+    ASSERT_TRUE(world.run_until([&] { return queued == 2 && living == 1 && !received.empty(); }));
+    EXPECT_EQ(received, std::vector<std::string>{"plain"});
+}
+
+TEST_F(EntityNodes, AGroupThatEndsAtOnceIsNoDroppedSubscription) {
+    form(2);
+    const SingletonHost idle{.begin = [](const ShardStart&) {}, .end = [] { return std::string{}; }};
+    world[0].runtime->post([&] { Singleton::start(world[0].daemon(), {.name = "brief"}, idle).value(); });
+    run_for(1s);
+    EXPECT_EQ(world[0].log->count("node.subscription.dropped"), 0U);
+}
+
 } // namespace
 } // namespace muster::test

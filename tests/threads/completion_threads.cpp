@@ -7,9 +7,12 @@
 #include <boost/asio/io_context.hpp>
 #include <gtest/gtest.h>
 #include <muster/node/as_error_code.hpp>
+#include <muster/node/typed.hpp>
 #include <muster/sharding/actors.hpp>
+#include <muster/sharding/entities.hpp>
 #include <muster/sharding/shard_group.hpp>
-#include <muster/sharding/typed.hpp>
+#include <muster/sharding/singleton.hpp>
+#include <muster/sharding/topics.hpp>
 #include <muster/tls/watcher.hpp>
 #include <thread>
 
@@ -79,8 +82,6 @@ protected:
         use(entities.async_tell("a", {}, patience, token));
         use(singleton.async_ask({}, patience, token));
         use(singleton.async_tell({}, patience, token));
-        use(Typed{entities, codec}.async_ask<int>("a", 1, patience, token));
-        use(Typed{entities, codec}.async_tell("a", 1, patience, token));
         use(topics.async_subscribed("news", patience, token));
         use(topics.async_publish("news", {}, token));
     }

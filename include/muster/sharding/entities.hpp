@@ -131,8 +131,6 @@ public:
     const ShardGroup& group() const noexcept;
 
 private:
-    template <class Target>
-    friend class Typed;
     class Impl;
     struct StartAsk {
         using executor_type = boost::asio::any_io_executor;
@@ -167,7 +165,6 @@ private:
     Entities(Impl* impl, std::shared_ptr<Impl> owned) noexcept;
     StartAsk asks() const;
     StartTell tells() const;
-    wire::detail::ShapeCheck* shapes() const noexcept;
     std::shared_ptr<detail::PreparedSend> prepare_tell(std::string_view key, const Tell& message,
                                                        std::chrono::milliseconds timeout) const;
 

@@ -195,8 +195,6 @@ public:
                    std::shared_ptr<detail::Completable<result<void>>> caller) const;
     };
     StartTell tells() const;
-    /// Internal: where such a wrapper declares its types. Null if this group is empty.
-    wire::detail::ShapeCheck* shapes() const noexcept;
 
 private:
     explicit ShardGroup(std::shared_ptr<Impl> impl) noexcept;

@@ -14,7 +14,9 @@
 #include <muster/net/spawn_blocking.hpp>
 #include <muster/node/typed.hpp>
 #include <muster/sharding/actors.hpp>
-#include <muster/sharding/typed.hpp>
+#include <muster/sharding/entities.hpp>
+#include <muster/sharding/singleton.hpp>
+#include <muster/sharding/topics.hpp>
 #include <muster/sim/world.hpp>
 #include <muster/sim/world/recorder.hpp>
 #include <muster/store/open.hpp>

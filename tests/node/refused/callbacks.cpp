@@ -8,8 +8,10 @@
 #include <muster/net/spawn_blocking.hpp>
 #include <muster/node/as_error_code.hpp>
 #include <muster/node/services.hpp>
+#include <muster/node/typed.hpp>
 #include <muster/sharding/actors.hpp>
-#include <muster/sharding/typed.hpp>
+#include <muster/sharding/singleton.hpp>
+#include <muster/sharding/topics.hpp>
 #include <muster/sim/world.hpp>
 
 namespace muster::refused {

@@ -24,7 +24,6 @@
 #define CASE_enum_order 20
 #define CASE_no_serializer 22
 #define CASE_awaiting_handler 23
-#define CASE_awaiting_entity 24
 #define CASE_aggregate_base 25
 #define CASE_aggregate_array 26
 #define CASE_aggregate_long_array 27
@@ -173,14 +172,6 @@ bool serve(muster::TypedNode& node) {
     const auto handler = [](const Pod&) -> boost::asio::awaitable<void> { co_return; };
     return node.handler_for<Pod>(handler).has_value();
 }
-#elif IS(awaiting_entity) // expect only: use muster::Actor (guide/entities.md)
-#include <boost/asio/awaitable.hpp>
-#include <muster/sharding/typed.hpp>
-struct Waiter : muster::TypedEntity<Waiter, Pod> {
-    using TypedEntity::TypedEntity;
-    boost::asio::awaitable<int> on(Pod pod) { co_return pod.value; }
-};
-void serve(const wire::Codec& codec, const muster::Delivery& message) { Waiter{codec}.receive(message); }
 #elif IS(returned_reply) // expect only: what a handler of bytes returns is not sent
 #include <muster/node/dispatcher.hpp>
 const muster::Dispatcher::Handler replying = [](const muster::Delivery& ask) { return ask.reply({}); };

@@ -126,10 +126,6 @@ void ShardGroup::StartAsk::start(std::size_t shard, std::string_view key, const 
                        std::make_shared<sharding::NamedAsk>(impl, shard, key, std::move(asker)));
 }
 
-wire::detail::ShapeCheck* ShardGroup::shapes() const noexcept {
-    return impl_ ? &impl_->node().shapes() : nullptr;
-}
-
 ShardGroup::StartTell ShardGroup::tells() const {
     if (!impl_) return {boost::asio::system_executor{}, nullptr};
     return {impl_->node().current_executor(), impl_};

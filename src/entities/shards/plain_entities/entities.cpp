@@ -235,10 +235,6 @@ Entities::StartAsk Entities::asks() const {
     return {impl_->services.current_executor(), impl_->shared_from_this()};
 }
 
-wire::detail::ShapeCheck* Entities::shapes() const noexcept {
-    return impl_ ? &impl_->services.shapes() : nullptr;
-}
-
 Entities::StartTell Entities::tells() const {
     return {impl_->services.current_executor(), impl_->shared_from_this()};
 }
