@@ -64,19 +64,10 @@ def edited_files(root, commit):
     """The files that differ from `commit`, without the C++ files that only moved or whose included files moved.
 
     Moves are found by content, because git misses that of a short file with many includes.
-    A move out of tests or bench counts as an edit, because their .clang-tidy leaves out checks.
+    A move to another top-level folder counts as an edit, because each has its own .clang-tidy.
     """
     def identity(file, text):
-        return file.suffix, without_included_folders(text)
-
-    def relaxed_folder(file):
-        return next((name for name in ('tests', 'bench') if file.is_relative_to(root / name)), None)
-
-    def is_unchanged(file):
-        now = identity(file, file.read_bytes())
-        if file in in_place:
-            return now == in_place[file]
-        return (None, now) in gone or (relaxed_folder(file), now) in gone
+        return file.parent.relative_to(root).parts[:1], file.suffix, without_included_folders(text)
 
     in_place, gone = {}, set()
     for name in differing_names(root, commit, '--no-renames', '--diff-filter=DM'):
@@ -84,31 +75,15 @@ def edited_files(root, commit):
         if file.suffix in ('.cpp', '.hpp'):
             before = identity(file, subprocess.check_output(['git', 'show', f'{commit}:{name}'], cwd=root))
             if file.is_file():
-                in_place[file] = before
+                in_place[file] = {before}
             else:
-                gone.add((relaxed_folder(file), before))
-    return [file for file in differing_files(root, commit, '--no-renames') if not is_unchanged(file)]
-
-
-def later_names(root, baseline):
-    """The paths of the baseline's files, and those to which commits have moved them."""
-    def lines(*arguments):
-        return subprocess.check_output(['git', *arguments], cwd=root, text=True).splitlines()
-
-    names = set(lines('ls-tree', '-r', '--name-only', baseline))
-    for move in lines('log', '--topo-order', '--reverse', '--format=', '--name-status', '--find-renames=90%', '-l0',
-                      '--diff-filter=R', f'{baseline}..HEAD'):
-        _, old, new = move.split('\t')
-        if old in names:
-            names.add(new)
-    return names
+                gone.add(before)
+    return [file for file in differing_files(root, commit, '--no-renames')
+            if identity(file, file.read_bytes()) not in in_place.get(file, gone)]
 
 
 def added_files(root, baseline):
-    """A diff with the baseline misses the move of a file that has changed much since, so this also reads the log."""
-    old = {root / name for name in later_names(root, baseline)}
-    added = differing_files(root, baseline, '--find-renames', '-l0', '--diff-filter=A')
-    return [file for file in added if file not in old]
+    return differing_files(root, baseline, '--find-renames', '-l0', '--diff-filter=A')
 
 
 def without_linted_cpp(root, commit, files):

@@ -31,8 +31,8 @@ class Lint(unittest.TestCase):
             (self.root / name).parent.mkdir(parents=True, exist_ok=True)
             (self.root / name).write_text(text)
 
-    def failures(self, *files, baseline='HEAD'):
-        done = subprocess.run([HERE / 'lint_new.py', self.root, self.root / 'build', *files, '--baseline', baseline],
+    def failures(self, *files):
+        done = subprocess.run([HERE / 'lint_new.py', self.root, self.root / 'build', *files, '--baseline', 'HEAD'],
                               capture_output=True, text=True,
                               env={**os.environ, 'CCACHE_DIR': str(self.cache.with_name('ccache'))})
         found = set(re.findall(r'(?m)^FAILED: (.*)', done.stdout))
@@ -50,13 +50,6 @@ class Lint(unittest.TestCase):
         self.write({'src/a.cpp': '#include "old.hpp"\n', 'tests/b.py': UNTYPED})
         (self.root / 'tests/old.py').rename(self.root / 'tests/moved.py')
         self.assertEqual(self.failures(), set())
-
-    def test_an_old_file_that_was_rewritten_and_then_moved_passes(self):
-        commit = 'git -c user.name=test -c user.email=test@localhost -c commit.gpgsign=false commit -qam'
-        self.write({'tests/old.py': 'import os\n'})
-        subprocess.run(f'git tag baseline && {commit} rewrite && git mv tests/old.py tests/moved.py && {commit} move',
-                       shell=True, cwd=self.root, check=True)
-        self.assertEqual(self.failures(baseline='baseline'), set())
 
     def test_a_benchmark_peer_is_linted_only_if_the_build_has_it(self):
         peer = 'bench/peers/peer.cpp'
@@ -114,8 +107,7 @@ class Lint(unittest.TestCase):
 
     def test_linted_cpp_is_not_linted_again_after_a_move(self):
         self.write({'src/a/a.hpp': '#include "b/b.hpp"\n#include "c/c.hpp"\nvoid BadName();\n',
-                    'src/b/b.hpp': '', 'src/c/c.hpp': '', 'src/user.hpp': '#include "b/b.hpp"\nvoid BadUser();\n',
-                    'tests/helper.hpp': 'void BadHelper();\n'})
+                    'src/b/b.hpp': '', 'src/c/c.hpp': '', 'src/user.hpp': '#include "b/b.hpp"\nvoid BadUser();\n'})
         subprocess.run('git add . && git tag passed $(git -c user.name=test -c user.email=test@localhost '
                        'commit-tree -m passed $(git write-tree)) && mv src/a src/y && mv src/b src/z',
                        shell=True, cwd=self.root, check=True)
@@ -129,9 +121,7 @@ class Lint(unittest.TestCase):
 
         (self.root / 'src/y/a.hpp').unlink()
         self.write({'tests/a.hpp': moved})
-        self.assertEqual(self.failures('--linted', 'passed'), set())
-        (self.root / 'tests/helper.hpp').rename(self.root / 'src/helper.hpp')
-        self.assertEqual(self.failures('--linted', 'passed'), {'clang-tidy src/helper.hpp'})
+        self.assertEqual(self.failures('--linted', 'passed'), {'clang-tidy tests/a.hpp'})
 
     def test_only_named_files_are_linted(self):
         self.write({'tests/c.py': 'import os\n'})
