@@ -25,6 +25,8 @@ import lint
 import not_run
 
 BASELINE = '5f064bc'
+# Files of the baseline that had changed too much, when they moved, for git to see the move.
+MOVED_OLD_FILES = ('tests/simulation/run.cpp', 'tests/simulation/scenario.hpp', 'tests/simulation/scenario_json.cpp')
 LAST_LINTED = '9c32c201'
 # Most of clang-tidy's time goes into system headers, so this many files share one translation unit.
 UNIT_FILES_MAX = 100
@@ -83,7 +85,8 @@ def edited_files(root, commit):
 
 
 def added_files(root, baseline):
-    return differing_files(root, baseline, '--find-renames', '-l0', '--diff-filter=A')
+    added = differing_files(root, baseline, '--find-renames', '-l0', '--diff-filter=A')
+    return [file for file in added if str(file.relative_to(root)) not in MOVED_OLD_FILES]
 
 
 def without_linted_cpp(root, commit, files):

@@ -51,6 +51,10 @@ class Lint(unittest.TestCase):
         (self.root / 'tests/old.py').rename(self.root / 'tests/moved.py')
         self.assertEqual(self.failures(), set())
 
+    def test_a_listed_old_file_passes_but_not_its_neighbour(self):
+        self.write({'tests/simulation/run.cpp': 'void BadRun();\n', 'tests/simulation/walk.cpp': 'void BadWalk();\n'})
+        self.assertEqual(self.failures(), {'clang-tidy tests/simulation/walk.cpp'})
+
     def test_a_benchmark_peer_is_linted_only_if_the_build_has_it(self):
         peer = 'bench/peers/peer.cpp'
         self.write({peer: '#include <not/installed.hpp>\n'})
