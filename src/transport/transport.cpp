@@ -2,7 +2,6 @@
 #include <muster/transport/transport.hpp>
 
 #include "base/fork.hpp"
-#include "transport/sending/written_tell.hpp"
 #include <exception>
 #include <utility>
 #include <variant>
@@ -66,45 +65,6 @@ result<void> TellRoute::when_room(const Tell& refused, UniqueFunction<void()> ca
 
 result<void> TellRoute::Target::when_room(const Tell& /*refused*/, UniqueFunction<void()> /*callback*/) {
     return Error{Errc::not_supported, "when_room", "this transport does not report room: use async_tell"};
-}
-
-namespace {
-
-/// The Teller of a transport that has none of its own.
-class PlainTeller final : public Teller {
-public:
-    explicit PlainTeller(TellRoute route) noexcept : route_(std::move(route)) {}
-    TellResult tell(const Tell& tell) override { return route_.tell(tell); }
-    TellResult tell_in_place(const Tell& tell, std::size_t payload_bytes, PayloadWriter write) override {
-        const transport::WrittenTell written{tell, payload_bytes, write};
-        return route_.tell(written.tell());
-    }
-    void flush() override {}
-
-private:
-    const TellRoute route_;
-};
-
-} // namespace
-
-std::unique_ptr<Teller> TellRoute::teller() const {
-    std::unique_ptr<Teller> own = has_usable_target() ? target_->teller() : nullptr;
-    return own ? std::move(own) : std::make_unique<PlainTeller>(*this);
-}
-
-TellBatchResult TellRoute::tell_all(const Tell& tell, std::span<const std::string_view> targets) const {
-    return has_usable_target() ? target_->tell_all(tell, targets) : TellBatchResult{0, TellResult::NoRoute};
-}
-
-TellBatchResult TellRoute::Target::tell_all(const Tell& tell, std::span<const std::string_view> targets) {
-    TellBatchResult done{0, TellResult::Queued};
-    Tell one = tell;
-    for (; done.queued < targets.size(); ++done.queued) {
-        one.target_path = targets[done.queued];
-        done.last = this->tell(one);
-        if (done.last != TellResult::Queued) break;
-    }
-    return done;
 }
 
 TellBatchResult TellRoute::Target::tell_batch(std::span<const Tell> tells) {

@@ -2,6 +2,7 @@
 /// Sessions and the priority lane, as an application sees them.
 #include "node/messaging/session_observers.hpp"
 #include "node_pair.hpp"
+#include "transport/teller.hpp"
 #include <boost/asio/deferred.hpp>
 #include <stdexcept>
 
@@ -159,12 +160,8 @@ TEST_F(NodeSessions, PrioritySurvivesEveryWayToTellAndAsk) {
     arrives("route");
     node(0).route(to).tell_batch({&urgent, 1});
     arrives("tell_batch");
-    node(0).route(to).tell_all(urgent, {&urgent.target_path, 1});
-    arrives("tell_all");
-    node(0).route(to).teller()->tell(urgent);
+    teller_for(node(0).route(to))->tell(urgent);
     arrives("Teller");
-    node(0).route(to).teller()->tell_in_place(urgent, 0, [](std::span<std::byte>) {});
-    arrives("tell_in_place");
     node(0).async_tell(to, urgent, boost::asio::deferred)(replies.token());
     arrives("async_tell");
     node(0).async_ask(to, urgent, 1h, boost::asio::deferred)(asks.token());

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /// A bystander's messages pass the backlog of a stream.
 #include "backlog_fixture.hpp"
+#include "node/node_internals.hpp"
+#include "transport/teller.hpp"
 #include <muster/sharding/entities.hpp>
 #include <muster/sharding/topics.hpp>
 #include <random>
@@ -32,7 +34,7 @@ protected:
     /// The ways that answer Full.
     std::vector<Send> ways_to_tell() {
         const TellRoute route = sender().route(peer());
-        const std::shared_ptr<Teller> teller = route.teller();
+        const std::shared_ptr<Teller> teller = teller_for(NodeInternals{sender()}.route(peer()));
         const auto flushed = [teller](TellResult told) {
             teller->flush();
             return is_queued(told);
@@ -43,20 +45,11 @@ protected:
                 [route](const Tell& one) {
                     return route.tell_batch({&one, 1}).queued == 1;
                 },
-                [route](const Tell& one) {
-                    return route.tell_all(one, {&one.target_path, 1}).queued == 1;
-                },
                 [teller, flushed](const Tell& one) { return flushed(teller->tell(one)); },
                 [this, teller, flushed](Tell one) {
                     const ActorAddress to = actor(one.target_path);
                     one.target_path = to.path();
                     return flushed(teller->tell(one));
-                },
-                [teller, flushed](const Tell& one) {
-                    const auto write = [&](std::span<std::byte> out) {
-                        std::ranges::copy(one.payload, out.begin());
-                    };
-                    return flushed(teller->tell_in_place(one, one.payload.size(), write));
                 }};
     }
     /// Sends to one of the forms of the tell's path: with or without the incarnation, and the address.

@@ -3,7 +3,7 @@
 sharding_test_kwargs = {'objects': world_objects, 'cpp_args': test_args, 'override_options': test_units}
 sharding_test_dependencies = [node_world, muster_runtime, gmock, threads]
 test('sharding', executable('muster-sharding-tests',
-    files('entities_test.cpp', 'entity_table_test.cpp', 'singleton_test.cpp', 'typed_sharding_test.cpp',
+    files('entities_test.cpp', 'entity_table_test.cpp', 'singleton_test.cpp',
           'placement_test.cpp', 'slow_hooks_test.cpp', 'workers_test.cpp', 'fair_queues_test.cpp', 'order_across_recipients_test.cpp',
           'group_bad_input_test.cpp', 'group_test.cpp', 'leave_test.cpp', 'gateway_test.cpp', 'protocol_test.cpp', 'protocol_cost_test.cpp',
           'group_hosts_test.cpp', 'availability_test.cpp', 'crash_loop_test.cpp', 'failover_after_test.cpp', 'placed_entities_test.cpp',
@@ -32,11 +32,11 @@ test('durable', executable('muster-durable-tests',
           'actors/queue/pruning_test.cpp', 'actors/queue/sweeping_test.cpp', 'actors/queue/store_alarms_test.cpp',
           'actors/queue/outages_test.cpp', 'actors/queue/steady_sends_test.cpp',
           'actors/queue/bank_scenario_test.cpp'),
-    kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, gtest]),
+    kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, simulation, gtest]),
   protocol: 'gtest', suite: 'sharding', priority: 10)
 test('time-budgets', executable('muster-time-budget-tests',
     files('large_moves_test.cpp', '../node/many_callbacks_test.cpp'),
-    kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, gtest]),
+    kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, simulation, gtest]),
   protocol: 'gtest', suite: 'sharding')
 if checks_layers
   test('invariants', executable('muster-invariant-tests', files('invariants_test.cpp'), cpp_args: test_args,

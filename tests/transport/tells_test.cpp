@@ -2,9 +2,9 @@
 /// Tells in batches and with interned texts (wire.md, Interned tells), between two nodes.
 #include "harness.hpp"
 #include "raw_peer.hpp"
+#include "transport/teller.hpp"
 
 #include <algorithm>
-#include <cstring>
 #include <map>
 #include <memory>
 #include <muster/wire/frame.hpp>
@@ -250,24 +250,19 @@ TEST_P(Tells, ArePlainToAPeerWithoutMemoryForTexts) {
     listening.value().reset();
 }
 
-/// Tells in both forms of a Teller, and tells past it, arrive in one order.
+/// The tells of a Teller, and tells past it, arrive in one order.
 TEST_P(Tells, OfATellerArriveInOrderWithThoseThatGoByThemselves) {
     auto a = node();
     auto b = node();
     const TellRoute route = a->transport->route(b->address());
-    const std::unique_ptr<Teller> teller = route.teller();
+    const std::unique_ptr<Teller> teller = teller_for(route);
     constexpr int all = 3000;
     int told = 0;
     const auto tell_some = [&](int until) {
         for (; told < until; ++told) {
             const Told one{.path = "/user/" + std::to_string(told % 3), .text = numbered_text(told)};
             TellResult result = TellResult::Queued;
-            if (told % 4 == 0) {
-                result =
-                    teller->tell_in_place(one.tell(), one.text.size(), [&](std::span<std::byte> payload) {
-                        std::memcpy(payload.data(), one.text.data(), payload.size());
-                    });
-            } else if (told % 501 == 1) { // large, and shared
+            if (told % 501 == 1) { // large, and shared
                 const Slice payload = Slice::copy_of(one.text + std::string(40'000, ' '));
                 Tell large = one.tell();
                 large.payload = payload.bytes();
@@ -306,7 +301,7 @@ TEST_P(Tells, OfATellerLeaveWithIt) {
     const TellRoute route = a->transport->route(b->address());
     route.tell(Told{}.tell());
     ASSERT_TRUE(run_until([&] { return b->sink->count() == 1; }));
-    std::unique_ptr<Teller> teller = route.teller();
+    std::unique_ptr<Teller> teller = teller_for(route);
     for (int i = 0; i < 10; ++i) ASSERT_EQ(teller->tell(Told{}.tell()), TellResult::Queued);
     teller.reset();
     EXPECT_TRUE(run_until([&] { return b->sink->count() == 11; }));
@@ -322,7 +317,7 @@ TEST_P(Tells, OfATellerAreFullAtTheLimitAndNotLostThere) {
     const TellRoute route = a->transport->route(b->address());
     route.tell(Told{}.tell());
     ASSERT_TRUE(run_until([&] { return b->sink->count() == 1; }));
-    const std::unique_ptr<Teller> teller = route.teller();
+    const std::unique_ptr<Teller> teller = teller_for(route);
     std::size_t told = 1;
     const Told large{.text = std::string(1000, 'x')};
     while (told < 10'000 && teller->tell(large.tell()) == TellResult::Queued) ++told;
@@ -337,44 +332,6 @@ TEST_P(Tells, OfATellerAreFullAtTheLimitAndNotLostThere) {
     teller->flush();
     EXPECT_EQ(teller->tell(large.tell()), TellResult::NoRoute);
     stop(*b);
-}
-
-/// With small and large payloads, to recipients that were told before and to new ones.
-TEST_P(Tells, ToAllReachEachRecipientOnceAndInOrder) {
-    auto a = node();
-    auto sink = std::make_shared<BatchSink>();
-    auto listening = TcpClusterTransport::listen(*runtime_, options());
-    RecordingHandler handler;
-    listening.value()->start(handler, sink);
-    const TellRoute route = a->transport->route(listening.value()->self().address());
-    std::vector<std::string> paths;
-    for (int i = 0; i < 600; ++i) paths.push_back("/user/" + numbered_text(i));
-    const std::vector<std::string_view> targets{paths.begin(), paths.end()};
-    char letter = 'a';
-    for (const std::size_t size : {10U, 10U, 6'000U, 60'000U}) {
-        const std::string text(size, letter);
-        const std::size_t before = sink->texts.size();
-        const std::int64_t bytes = metric("transport.bytes.sent");
-        const TellBatchResult told = route.tell_all(Told{.text = text}.tell(), targets);
-        EXPECT_EQ(told.last, TellResult::Queued);
-        EXPECT_EQ(told.queued, targets.size());
-        ASSERT_TRUE(run_until([&] { return sink->texts.size() == before + targets.size(); }));
-        for (std::size_t i = 0; i < targets.size(); ++i) {
-            ASSERT_EQ(sink->paths[before + i], paths[i]);
-            ASSERT_EQ(sink->texts[before + i], text);
-        }
-        if (letter++ >= 'c') { // all recipients have numbers by now
-            // In real time, the number of segments and acknowledgements depends on the machine.
-            const std::size_t overhead_max = GetParam().simulated ? 3000 : size;
-            EXPECT_LT(metric("transport.bytes.sent") - bytes,
-                      static_cast<std::int64_t>(3 * size + overhead_max))
-                << "the payload travels three times, for 256 recipients each";
-        }
-        sink->kept.clear();
-    }
-    EXPECT_EQ(metric("transport.tells.sent"), metric("transport.tells.delivered"));
-    stop(*a);
-    listening.value().reset();
 }
 
 TEST_P(Tells, ToAllCountOnceHoweverManyRecipientsKeepThem) {

@@ -103,42 +103,6 @@ struct TellBatchResult {
     TellResult last{};      ///< Queued: all were accepted; else why the next was not. The rest is untried
 };
 
-/// Refers to a callable that fills the memory of a payload. Valid only during the call that it is passed to.
-class PayloadWriter {
-public:
-    template <class Write>
-        requires(!std::same_as<std::remove_cvref_t<Write>, PayloadWriter> &&
-                 std::invocable<Write&, std::span<std::byte>>)
-    PayloadWriter(Write&& write) noexcept // NOLINT(google-explicit-constructor): as a parameter
-        : write_(const_cast<void*>(static_cast<const void*>(std::addressof(write)))),
-          call_([](void* what, std::span<std::byte> payload) {
-              (*static_cast<std::remove_reference_t<Write>*>(what))(payload);
-          }) {
-        detail::refuse_coroutine<Write&, std::span<std::byte>>();
-    }
-    void operator()(std::span<std::byte> payload) const { call_(write_, payload); }
-
-private:
-    void* write_;
-    void (*call_)(void*, std::span<std::byte>);
-};
-
-/// Gathers one thread's tells to one node, and locks the queue once for all. That costs more CPU per tell
-/// than TellRoute::tell, so use it only where many threads contend for that lock. The tells keep their order
-/// among themselves, and with calls of TellRoute that come after a flush(). So call flush() before another
-/// thread tells the same recipient in the name of the same sender.
-class Teller {
-public:
-    virtual ~Teller() = default; ///< flushes
-    /// As TellRoute::tell(), but the tell leaves with flush(), or earlier when about 32 KiB have gathered.
-    virtual TellResult tell(const Tell& tell) = 0;
-    /// Lets `write` fill a payload of `payload_bytes` bytes right where it is sent from; ignores
-    /// tell.payload. If `write` throws, nothing is told. `write` must not use this Teller.
-    virtual TellResult tell_in_place(const Tell& tell, std::size_t payload_bytes, PayloadWriter write) = 0;
-    /// Sends the gathered tells. Call it when the thread has no more to tell at once.
-    virtual void flush() = 0;
-};
-
 /// The way to one node, resolved once. An actor system keeps one per remote system, so that a tell needs no
 /// look-up. Copyable, for any thread. May outlive the transport, and then answers NoRoute.
 class TellRoute {
@@ -154,9 +118,6 @@ public:
     /// Sends several tells in order, and stops at the first that is not accepted. Costs less than as many
     /// calls of tell().
     TellBatchResult tell_batch(std::span<const Tell> tells) const;
-    /// Sends one tell to each of `targets`, which are paths on that node; ignores tell.target_path. The
-    /// payload travels once for up to 256 targets, if the peer supports that. Stops as tell_batch() does.
-    TellBatchResult tell_all(const Tell& tell, std::span<const std::string_view> targets) const;
     /// After Full: calls back once, when it is worth sending `refused` again. That is when a quarter of its
     /// queue is free and it fits, or when the answer would be NoRoute; soon, if that is so already. The tell
     /// is neither kept nor sent, and no room is reserved, so the next answer may be Full again.
@@ -166,8 +127,6 @@ public:
     /// Errors: limit_reached (room_waiters_max), closed (this node has stopped, or the route is empty),
     /// invalid_argument (no callback), not_supported (an application's transport without this function).
     result<void> when_room(const Tell& refused, UniqueFunction<void()> callback) const;
-    /// A new Teller, never null. Each thread needs its own.
-    std::unique_ptr<Teller> teller() const;
     explicit operator bool() const noexcept { return target_ != nullptr; }
 
 private:
@@ -183,11 +142,8 @@ public:
     virtual ~Target() = default;
     virtual TellResult tell(const Tell& tell) = 0;
     virtual TellBatchResult tell_batch(std::span<const Tell> tells);
-    virtual TellBatchResult tell_all(const Tell& tell, std::span<const std::string_view> targets);
     /// The default answers Errc::not_supported.
     virtual result<void> when_room(const Tell& refused, UniqueFunction<void()> callback);
-    /// Null if a Teller would be no faster than tell().
-    virtual std::unique_ptr<Teller> teller() { return nullptr; }
 
 private:
     friend class TellRoute;

@@ -4,8 +4,9 @@
 #include "addressed_tells.hpp"
 #include "base/fork.hpp"
 #include "gathering.hpp"
+#include "transport/teller.hpp"
 #include <memory>
-#include <muster/transport/transport.hpp>
+#include <utility>
 
 namespace muster::transport {
 
@@ -27,7 +28,6 @@ public:
     explicit AssociationTeller(std::shared_ptr<TellQueues> queues);
     ~AssociationTeller() override;
     TellResult tell(const Tell& tell) override;
-    TellResult tell_in_place(const Tell& tell, std::size_t payload_bytes, PayloadWriter write) override;
     void flush() override;
 
 private:
@@ -44,13 +44,23 @@ private:
 
     const std::shared_ptr<TellQueues> queues_;
     const ForkStamp fork_stamp_{};
-    LaneQueue& lane_;                     ///< the ordinary one
-    std::atomic<std::uint16_t>& batches_; ///< the lane's count for this kind of Teller
+    LaneQueue& lane_; ///< the ordinary one
     // At most one of these has tells.
     AddressedTells addressed_;
     Gathering gathering_;
-    bool has_batch_ = false;             ///< batches_ counts it, until hand_over()
+    bool has_batch_ = false;             ///< the lane counts it, until hand_over()
     const char* plain_target_ = nullptr; ///< the last one that was not the view of an address
+};
+
+/// The Teller of a route without an association.
+class PlainTeller final : public Teller {
+public:
+    explicit PlainTeller(TellRoute route) noexcept : route_(std::move(route)) {}
+    TellResult tell(const Tell& tell) override { return route_.tell(tell); }
+    void flush() override {}
+
+private:
+    const TellRoute route_;
 };
 
 } // namespace muster::transport

@@ -8,8 +8,10 @@
 #include <muster/net/spawn_blocking.hpp>
 #include <muster/node/as_error_code.hpp>
 #include <muster/node/services.hpp>
+#include <muster/node/typed.hpp>
 #include <muster/sharding/actors.hpp>
-#include <muster/sharding/typed.hpp>
+#include <muster/sharding/singleton.hpp>
+#include <muster/sharding/topics.hpp>
 #include <muster/sim/world.hpp>
 
 namespace muster::refused {
@@ -55,7 +57,6 @@ void callbacks(Node& node, const ActorAddress& to) {
     node.on_stopped(COROUTINE(ShutdownReason));
     node.on_removals_settled(COROUTINE());
     (void)node.route(to.node()).when_room({}, COROUTINE());
-    node.route(to.node()).teller()->tell_in_place({}, 1, COROUTINE(std::span<std::byte>));
 }
 
 void handlers(Node& node, const Topics::SharedMailbox& mailbox) {
