@@ -1,0 +1,226 @@
+// SPDX-License-Identifier: Apache-2.0
+/// The calls of atomr-cluster's in-process transport, through the public headers alone.
+#include <boost/asio/io_context.hpp>
+#include <gtest/gtest.h>
+#include <muster/atomr_cluster.hpp>
+#include <muster/sim/runtime.hpp>
+
+namespace muster::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+class SendRemote : public testing::Test {
+protected:
+    static constexpr std::size_t burst_bytes = std::size_t{256} << 20U;
+
+    /// Checks that the tells of send_burst() arrive in order, and keeps none.
+    struct BurstSink final : RemoteMessageSink {
+        void deliver(std::string_view /*target_path*/, std::string_view /*manifest*/, const Slice& payload,
+                     std::optional<std::string_view> /*sender_path*/) override {
+            if (!payload.text().starts_with(std::to_string(count++) + ' ')) is_in_order = false;
+            bytes += payload.size();
+        }
+        std::size_t count = 0;
+        std::size_t bytes = 0;
+        bool is_in_order = true;
+    };
+
+    static Address at(const char* host) { return Address::remote("akka", "test", host, 1); }
+    std::shared_ptr<InProcessClusterTransport> create(const Address& address, std::int64_t uid = 1) {
+        return InProcessClusterTransport::create(registry, *runtime, {address, Uid{uid}}).value();
+    }
+    void start(InProcessClusterTransport& transport, std::shared_ptr<RemoteMessageSink> to) {
+        const auto keep = [this](GossipPdu pdu) { inbox.push_back(std::move(pdu)); };
+        transport.start_with_inbox(keep, std::move(to)).value();
+    }
+    ClusterDaemonHandle spawn(std::shared_ptr<ClusterTransport> transport) {
+        DaemonConfig config;
+        config.cluster.seed_nodes = {at("bob")};
+        return spawn_daemon(*runtime, std::move(transport), config).value();
+    }
+    void send_burst(InProcessClusterTransport& from, std::size_t tells, std::size_t tell_bytes) {
+        std::string payload(tell_bytes, ' ');
+        for (std::size_t i = 0; i < tells; ++i) {
+            const std::string number = std::to_string(sent++);
+            number.copy(payload.data(), number.size());
+            const Tell tell{.target_path = "/user/a", .manifest = "block", .payload = payload_of(payload)};
+            ASSERT_EQ(from.send_remote(at("bob"), tell), TellResult::Queued) << number;
+        }
+    }
+    void expect_burst_delivered() const {
+        EXPECT_EQ(burst->count, sent);
+        EXPECT_TRUE(burst->is_in_order);
+    }
+
+    sim::Network network;
+    const std::unique_ptr<sim::Runtime> runtime =
+        network.make_runtime(network.add_host("host"), {.log_sink = std::make_shared<MemoryLogSink>()});
+    const std::shared_ptr<InProcessRegistry> registry = InProcessRegistry::create();
+    const std::shared_ptr<RecordingSink> recorded = std::make_shared<RecordingSink>();
+    const std::shared_ptr<BurstSink> burst = std::make_shared<BurstSink>();
+    std::vector<GossipPdu> inbox;
+    std::size_t sent = 0;
+};
+
+TEST_F(SendRemote, DeliversABurstOf256MiBThatPrecedesTheLoop) {
+    const auto ada = create(at("ada"));
+    const auto bob = create(at("bob"));
+    start(*ada, nullptr);
+    start(*bob, burst);
+    send_burst(*ada, burst_bytes / 8192, 8192);
+    network.run_for(1s);
+    expect_burst_delivered();
+    EXPECT_EQ(burst->bytes, burst_bytes);
+}
+
+TEST_F(SendRemote, ARecordingSinkKeepsABurstOf256MiBInLargeTells) {
+    const auto ada = create(at("ada"));
+    const auto bob = create(at("bob"));
+    start(*bob, recorded);
+    send_burst(*ada, 256, burst_bytes / 256);
+    network.run_for(1s);
+    ASSERT_EQ(recorded->records().size(), 256U);
+    EXPECT_TRUE(recorded->records().back().payload.text().starts_with("255 "));
+}
+
+TEST_F(SendRemote, AFullMailboxRefusesNoTellOfABurst) {
+    const auto ada = create(at("ada"));
+    const auto sender = spawn(ada);
+    auto receiver = spawn(create(at("bob")));
+    boost::asio::io_context stuck;
+    const auto pass_on = [this](const Delivery& tell) { burst->deliver({}, {}, Slice{tell.payload()}, {}); };
+    const auto mailbox = receiver.receive("/user/a", pass_on, {.executor = stuck.get_executor()}).value();
+    network.run_for(5s);
+    for (int part = 0; part < 16; ++part) {
+        send_burst(*ada, 1000, burst_bytes / 16'384);
+        network.run_for(10ms);
+    }
+    for (int round = 0; round < 100 && burst->count < sent; ++round) {
+        stuck.restart();
+        stuck.poll();
+        network.run_for(100ms);
+    }
+    expect_burst_delivered();
+}
+
+TEST_F(SendRemote, WaitsForAReceiverThatStartsLate) {
+    const auto ada = create(at("ada"));
+    const auto bob = create(at("bob"));
+    start(*ada, nullptr);
+    send_burst(*ada, 10, 100);
+    network.run_for(10min);
+    start(*bob, burst);
+    network.run_for(1ms);
+    expect_burst_delivered();
+}
+
+TEST_F(SendRemote, WaitsForAReceiverThatHasSentBeforeItsStart) {
+    const auto ada = create(at("ada"));
+    const auto bob = create(at("bob"));
+    start(*ada, recorded);
+    EXPECT_EQ(bob->send_remote(at("ada"), {.target_path = "/user/a"}), TellResult::Queued);
+    network.run_for(1s);
+    EXPECT_EQ(recorded->count(), 1U);
+
+    send_burst(*ada, 10, 100);
+    EXPECT_EQ(bob->send_remote(at("bob"), {.target_path = "/user/a", .payload = payload_of("10 ")}),
+              TellResult::Queued);
+    network.run_for(1min);
+    start(*bob, burst);
+    network.run_for(1s);
+    EXPECT_EQ(burst->count, 11U);
+}
+
+TEST_F(SendRemote, DeliversTheTellsOfASenderThatIsDestroyedBeforeTheLoopRuns) {
+    const auto bob = create(at("bob"));
+    start(*bob, burst);
+    for (const std::int64_t uid : {1, 2}) {
+        send_burst(*create(at("ada"), uid), 100, 10'000);
+        EXPECT_FALSE(registry->contains(at("ada")));
+        network.run_for(1s);
+        expect_burst_delivered();
+    }
+}
+
+TEST_F(SendRemote, ReachesASuccessorOfASenderThatNeverStarts) {
+    const auto bob = create(at("bob"));
+    start(*bob, burst);
+    auto ada = create(at("ada"), 1);
+    send_burst(*ada, 1, 100);
+    network.run_for(1s);
+    ada.reset();
+    ada = create(at("ada"), 2);
+    send_burst(*ada, 1, 100);
+    network.run_for(1s);
+    expect_burst_delivered();
+}
+
+TEST_F(SendRemote, ConnectsAnySystemsAndTakesAnySender) {
+    const auto a = create(Address::local("akka", "A"));
+    const auto b = create(Address::local("akka", "B"));
+    start(*b, recorded);
+    const UniqueAddress third{at("eve"), Uid{3}};
+    a->send_pdu(b->self().address(), GossipStatus{third, b->self(), {}, {}, {}});
+    a->send_remote(b->self().address(),
+                   {"akka://B/user/echo", "text", payload_of("hello"), "akka://test@eve:1/user/x"});
+    network.run_for(1ms);
+
+    ASSERT_EQ(inbox.size(), 1U);
+    EXPECT_EQ(std::get<GossipStatus>(inbox[0]).from, third);
+    ASSERT_EQ(recorded->count(), 1U);
+    EXPECT_EQ(recorded->records()[0].target_path, "akka://B/user/echo");
+    EXPECT_EQ(recorded->records()[0].sender_path, "akka://test@eve:1/user/x");
+}
+
+TEST_F(SendRemote, AnswersNoRouteForAnAddressThatIsNotRegistered) {
+    const auto ada = create(at("ada"));
+    EXPECT_EQ(ada->send_remote(at("bob"), {}), TellResult::NoRoute);
+    const auto bob = create(at("bob"));
+    EXPECT_EQ(registry->size(), 2U);
+    bob->shutdown(runtime->monotonic_now() + 1s, [] {});
+    EXPECT_EQ(ada->send_remote(at("bob"), {}), TellResult::NoRoute);
+}
+
+TEST_F(SendRemote, TheInboxMayDestroyItsTransportAndGetsNothingAfterwards) {
+    const auto ada = create(at("ada"));
+    auto bob = create(at("bob"));
+    int calls = 0;
+    const auto destroy = [&](const GossipPdu&) {
+        ++calls;
+        bob.reset();
+    };
+    bob->start_with_inbox(destroy, nullptr).value();
+    for (int i = 0; i < 2; ++i) ada->send_pdu(at("bob"), GossipStatus{ada->self(), {}, {}, {}, {}});
+    network.run_for(1s);
+    EXPECT_EQ(calls, 1);
+}
+
+TEST_F(SendRemote, ADaemonMayTakeOverATransportThatHasSent) {
+    auto receiver = spawn(create(at("bob")));
+    const auto ada = create(at("ada"));
+    send_burst(*ada, 1, 100);
+    network.run_for(1s);
+    auto sender = spawn(ada);
+    sender.set_metadata({{"zone", "a"}}).value();
+    network.run_for(5s);
+    EXPECT_EQ(receiver.metadata_of(sender.unique_address()), (MemberMetadata{{"zone", "a"}}));
+}
+
+TEST_F(SendRemote, ATransportMayOutliveItsRuntime) {
+    auto brief = network.make_runtime(network.add_host("brief"));
+    auto ada = InProcessClusterTransport::create(registry, *brief, {at("ada"), Uid{1}}).value();
+    const auto bob = create(at("bob"));
+    start(*ada, nullptr);
+    start(*bob, burst);
+    send_burst(*ada, 1, 100);
+    network.run_for(1s);
+    brief.reset();
+    ada.reset();
+    network.run_for(1s);
+    expect_burst_delivered();
+    EXPECT_EQ(registry->size(), 1U);
+}
+
+} // namespace
+} // namespace muster::test
