@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "../support/not_run.hpp"
+#include "../support/piped_runtime.hpp"
 #include "suite.hpp"
 
 #include "uring/make_runtime.hpp"
@@ -101,6 +102,14 @@ std::vector<Backend> usable_backends() {
 const std::vector<Backend>& backends() {
     static const std::vector<Backend> all = usable_backends();
     return all;
+}
+
+Backend pipe_backend() {
+    const auto make = [](RuntimeOptions options) -> std::unique_ptr<Stage> {
+        return std::make_unique<OwnLoop>(
+            std::make_unique<muster::test::PipedRuntime>(make_asio_runtime(std::move(options)).value()));
+    };
+    return {"Pipes", make};
 }
 
 } // namespace muster::net::test

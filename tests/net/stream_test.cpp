@@ -2,7 +2,9 @@
 #include "../support/not_run.hpp"
 #include "suite.hpp"
 
+#include "net/pipe.hpp"
 #include <arpa/inet.h>
+#include <muster/net/asio_runtime.hpp>
 #include <unistd.h>
 
 namespace muster::net::test {
@@ -10,8 +12,11 @@ namespace muster::net::test {
 namespace {
 
 using Streams = RuntimeSuite;
+using SocketStreams = RuntimeSuite;
 
 INSTANTIATE_TEST_SUITE_P(Net, Streams, ::testing::ValuesIn(backends()), backend_name);
+INSTANTIATE_TEST_SUITE_P(InMemory, Streams, ::testing::Values(pipe_backend()), backend_name);
+INSTANTIATE_TEST_SUITE_P(Net, SocketStreams, ::testing::ValuesIn(backends()), backend_name);
 
 constexpr std::size_t more_than_the_system_buffers = 32U << 20;
 
@@ -284,7 +289,7 @@ TEST_P(Streams, ConnectingWhereNobodyListensIsRefused) {
     run(body());
 }
 
-TEST_P(Streams, ConnectGivesUpAtItsDeadline) {
+TEST_P(SocketStreams, ConnectGivesUpAtItsDeadline) {
     auto body = [&]() -> Task<void> {
         // Nobody accepts, and the backlog is full: further handshakes stay unanswered.
         ListenOptions listen;
@@ -309,7 +314,7 @@ TEST_P(Streams, ConnectGivesUpAtItsDeadline) {
     run(body());
 }
 
-TEST_P(Streams, ADeadlineInThePastConnectsToNobody) {
+TEST_P(SocketStreams, ADeadlineInThePastConnectsToNobody) {
     auto body = [&]() -> Task<void> {
         auto listener = runtime().listen(Endpoint::loopback_v4(0), ListenOptions{});
         CO_ASSERT_OK(listener);
@@ -336,7 +341,7 @@ TEST_P(Streams, ATakenPortIsAddressInUseAndNamed) {
     EXPECT_TRUE(third.has_value());
 }
 
-TEST_P(Streams, AForeignAddressIsNotAvailable) {
+TEST_P(SocketStreams, AForeignAddressIsNotAvailable) {
     const auto foreign = Endpoint::parse("192.0.2.77", 0);
     auto listener = runtime().listen(*foreign, ListenOptions{});
     ASSERT_FALSE(listener.has_value());
@@ -522,6 +527,18 @@ TEST_P(Streams, AThousandConnectionsEcho) {
         EXPECT_EQ(echoed, count);
     };
     run(body());
+}
+
+TEST(PipeBacklog, IsLimitedAndForgetsTheConnectionsThatWereGivenUp) {
+    const auto runtime = make_asio_runtime().value();
+    const auto pipes = std::make_shared<Pipes>();
+    const Address at = Address::local("pipe", "test");
+    const auto listener = pipes->listen(*runtime, at).value();
+    std::vector<std::unique_ptr<Connection>> waiting;
+    while (waiting.size() < Pipes::backlog_max) waiting.push_back(pipes->connect(*runtime, at).value());
+    EXPECT_EQ(pipes->connect(*runtime, at).error(), Errc::limit_reached);
+    waiting.pop_back();
+    EXPECT_TRUE(pipes->connect(*runtime, at));
 }
 
 } // namespace muster::net::test

@@ -56,6 +56,8 @@ struct Backend {
 const std::vector<Backend>& backends();
 /// The back ends with real sockets and threads.
 std::vector<Backend> real_backends();
+/// Connections in memory, on epoll.
+Backend pipe_backend();
 
 inline std::string backend_name(const ::testing::TestParamInfo<Backend>& info) { return info.param.name; }
 

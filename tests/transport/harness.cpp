@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "harness.hpp"
 #include "../support/not_run.hpp"
+#include "../support/piped_runtime.hpp"
 
 #include "base/ensure.hpp"
 #include "net/io_loops.hpp"
@@ -48,6 +49,10 @@ Options runtime_options(std::shared_ptr<LogSink> log) {
 Backend make_epoll(std::shared_ptr<LogSink> log) {
     auto made = net::make_asio_runtime(runtime_options<net::RuntimeOptions>(std::move(log)));
     return {nullptr, std::move(made.value())};
+}
+
+Backend make_pipes(std::shared_ptr<LogSink> log) {
+    return {nullptr, std::make_unique<PipedRuntime>(make_epoll(std::move(log)).runtime)};
 }
 
 Backend make_uring(std::shared_ptr<LogSink> log) {
@@ -115,9 +120,15 @@ std::vector<BackendParam> real_backends() {
     return real;
 }
 
-std::vector<BackendParam> backends() {
+std::vector<BackendParam> socket_backends() {
     std::vector<BackendParam> all = simulated_backend();
     for (const auto& real : real_backends()) all.push_back(real);
+    return all;
+}
+
+std::vector<BackendParam> backends() {
+    std::vector<BackendParam> all = socket_backends();
+    if (forced_io_loops() == 0) all.push_back({"pipes", make_pipes, false, false});
     return all;
 }
 

@@ -106,8 +106,11 @@ struct BackendParam {
     const char* name;
     Backend (*make)(std::shared_ptr<LogSink> log);
     bool simulated;
+    bool has_sockets = true; ///< false: pipes, which connect without a suspension
 };
-/// All back ends that run here. Without io_uring its tests are left out, and a line says why.
+/// The back ends with sockets that run here. Without io_uring its tests are left out, and a line says why.
+std::vector<BackendParam> socket_backends();
+/// Those, and connections in memory, which cannot move to I/O loops.
 std::vector<BackendParam> backends();
 /// The back ends with real sockets and threads.
 std::vector<BackendParam> real_backends();

@@ -139,7 +139,7 @@ protected:
     Side b;
 };
 class LeanPathInVirtualTime : public LeanPath {};
-INSTANTIATE_TEST_SUITE_P(On, LeanPath, testing::ValuesIn(backends()), backend_name);
+INSTANTIATE_TEST_SUITE_P(On, LeanPath, testing::ValuesIn(socket_backends()), backend_name);
 INSTANTIATE_TEST_SUITE_P(On, LeanPathInVirtualTime, testing::ValuesIn(simulated_backend()), backend_name);
 
 TEST_P(LeanPath, ARoundTripResumesNoCoroutine) {
@@ -263,7 +263,7 @@ TEST_P(LeanPath, TheRuntimeMayEndWithParkedReadersAndAQueuedSend) {
     EXPECT_EQ(b.acting.use_count(), 1) << "nothing keeps the transport's state";
 }
 
-/// Empty where io_uring cannot be used, which backends() reports.
+/// Empty where io_uring cannot be used, which socket_backends() reports.
 std::vector<BackendParam> ring_backend() {
     std::vector<BackendParam> found = real_backends();
     std::erase_if(found,

@@ -155,7 +155,7 @@ protected:
     }
     net::ConnectAttempts attempts_;
 };
-INSTANTIATE_TEST_SUITE_P(On, StaggeredConnect, testing::ValuesIn(backends()), backend_name);
+INSTANTIATE_TEST_SUITE_P(On, StaggeredConnect, testing::ValuesIn(socket_backends()), backend_name);
 
 TEST_P(StaggeredConnect, PassesOverAnAddressThatRefuses) {
     const auto listener = runtime_->listen(net::Endpoint::loopback_v4(0), {}).value();

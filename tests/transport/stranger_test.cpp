@@ -291,6 +291,7 @@ TEST_P(Strangers, WhoSaysNothingMakesRoomForANewcomer) {
     for (int i = 0; i < 10; ++i) {
         mute.push_back(std::make_unique<RawPeer>(*runtime_));
         mute.back()->dial(port());
+        if (!GetParam().has_sockets) continue; // pipes are accepted in the order of their dials
         ASSERT_TRUE(run_until([&] { return metric("net.accept.opened") == i + 1; }));
     }
     RawPeer member{*runtime_};

@@ -161,8 +161,8 @@ TEST_P(EncryptedLinks, OfTwoThatAreDialledAtOnceShakeHandsOnce) {
     EXPECT_TRUE(run_until([&] { return a->sink->count() == 1 && b->sink->count() == 1; }));
     EXPECT_EQ(metric("transport.handshakes.done"), 2) << "one on each side";
     // Real I/O loops dial on threads of their own. A knock that comes before the lower address has connected
-    // gets a whole TLS handshake, and the pair still keeps one link.
-    const bool dials_overlap = GetParam().simulated || forced_io_loops() == 0;
+    // gets a whole TLS handshake, and the pair still keeps one link. So does one on a pipe.
+    const bool dials_overlap = GetParam().simulated || (GetParam().has_sockets && forced_io_loops() == 0);
     if (dials_overlap) EXPECT_EQ(metric("transport.handshakes.spared"), 1);
     EXPECT_EQ(metric("transport.handshakes.failed") + metric("transport.links.broken"), 0);
     stop(*a);
@@ -176,7 +176,8 @@ TEST_P(EncryptedLinks, StayEncryptedOnOneHostUnlessTheSettingSaysOtherwise) {
         auto a = node(o);
         auto b = node(o);
         EXPECT_TRUE(reaches(*a, *b));
-        if (!GetParam().simulated) EXPECT_EQ(metric("transport.links.same_host"), 1);
+        if (!GetParam().simulated && GetParam().has_sockets)
+            EXPECT_EQ(metric("transport.links.same_host"), 1);
         EXPECT_EQ(metric("transport.same_host.failed") + metric("transport.same_host.refused"), 0);
         stop(*a);
         stop(*b);

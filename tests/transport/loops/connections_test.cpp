@@ -6,7 +6,7 @@ namespace muster::test {
 namespace {
 
 class IoLoopConnections : public IoLoopTest {};
-INSTANTIATE_TEST_SUITE_P(On, IoLoopConnections, testing::ValuesIn(backends()), backend_name);
+INSTANTIATE_TEST_SUITE_P(On, IoLoopConnections, testing::ValuesIn(socket_backends()), backend_name);
 class IoLoopConnectionsInVirtualTime : public IoLoopTest {};
 INSTANTIATE_TEST_SUITE_P(On, IoLoopConnectionsInVirtualTime, testing::ValuesIn(simulated_backend()),
                          backend_name);

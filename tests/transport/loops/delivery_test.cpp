@@ -17,7 +17,7 @@ protected:
         EXPECT_TRUE(run_until([&] { return metric("transport.tells.delivered") == 9003; }));
     }
 };
-INSTANTIATE_TEST_SUITE_P(On, IoLoopDelivery, testing::ValuesIn(backends()), backend_name);
+INSTANTIATE_TEST_SUITE_P(On, IoLoopDelivery, testing::ValuesIn(socket_backends()), backend_name);
 
 TEST_P(IoLoopDelivery, IsOnTheRuntimesThreadForAPlainSink) {
     start_centre(SinkOn::NodeLoop);

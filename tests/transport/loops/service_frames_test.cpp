@@ -115,7 +115,7 @@ TEST_P(NewServiceFrames, InTheBackgroundQueueLetMembershipMessagesPass) {
     EXPECT_EQ(centre.handler.messages.size(), 1U);
 }
 
-INSTANTIATE_TEST_SUITE_P(On, NewServiceFrames, testing::ValuesIn(backends()), backend_name);
+INSTANTIATE_TEST_SUITE_P(On, NewServiceFrames, testing::ValuesIn(socket_backends()), backend_name);
 
 } // namespace
 } // namespace muster::test

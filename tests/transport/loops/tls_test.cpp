@@ -65,7 +65,7 @@ protected:
     Folder folder;
     Authority authority{folder};
 };
-INSTANTIATE_TEST_SUITE_P(On, TlsOnIoLoops, testing::ValuesIn(backends()), backend_name);
+INSTANTIATE_TEST_SUITE_P(On, TlsOnIoLoops, testing::ValuesIn(socket_backends()), backend_name);
 class TlsOnIoLoopsInVirtualTime : public TlsOnIoLoops {};
 INSTANTIATE_TEST_SUITE_P(On, TlsOnIoLoopsInVirtualTime, testing::ValuesIn(simulated_backend()), backend_name);
 
