@@ -7,6 +7,7 @@
 #include "link/join_proofs.hpp"
 #include "link/quarantine_list.hpp"
 #include "net/runtime_gate.hpp"
+#include "node_interface.hpp"
 #include "wire/ask_path.hpp"
 #include <atomic>
 #include <chrono>
@@ -300,6 +301,10 @@ GossipTransportAdapter::create(net::Runtime& runtime, const Address& self,
 }
 
 void GossipTransportAdapter::deliver(GossipPacket packet) { impl_->deliver(std::move(packet)); }
+
+detail::TransportMedium GossipTransportAdapter::medium() const noexcept {
+    return detail::TransportMedium::OwnCarrier;
+}
 
 UniqueAddress GossipTransportAdapter::self() const { return impl_->self(); }
 

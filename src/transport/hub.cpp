@@ -22,7 +22,11 @@ constexpr Duration goodbye_time_max = std::chrono::milliseconds{250};
 
 } // namespace
 
-Identity HubView::identity() const { return hub_.identity.get(); }
+Identity HubView::identity() const {
+    Identity mine = hub_.identity.get();
+    mine.is_in_memory = hub_.pipes != nullptr;
+    return mine;
+}
 bool HubView::stops() const { return hub_.stopping; }
 bool HubView::acquainted(const Address& address) const { return hub_.reporter.acquainted(address); }
 bool HubView::has_place_for_stranger() const { return hub_.acceptor_.has_place_for_stranger(); }
@@ -40,6 +44,7 @@ std::optional<SideReport> HubView::side_report_for(const UniqueAddress& dialler,
     return hub_.budgets->side.report_for(dialler, is_quarantined, hub_.now());
 }
 bool HubView::is_claimed(const UniqueAddress& peer) {
+    if (hub_.pipes) return false; // they give an address to one node at a time
     const auto association = hub_.table().find(peer.address());
     if (association && is_claim(peer, association->resident().known())) return true;
     return hub_.acceptor_.hears_from_another(peer);
@@ -79,9 +84,6 @@ void HubControl::keep_silent_connections(std::span<const UniqueAddress> monitors
 std::optional<Errc> HubControl::shortage() { return hub_.shortage(); }
 
 std::shared_ptr<wire::ExcessBudget> HubControl::excess_budget() const { return hub_.budgets->excess; }
-TellResult HubControl::tell_from_loop(const ActorAddress& to, const Tell& tell) {
-    return or_no_route(hub_.table().tell_from_loop(to, tell), hub_.counters);
-}
 void HubControl::set_own_side(const OwnSide& side) { hub_.budgets->side.set(side); }
 void HubControl::mark_tells(const std::shared_ptr<FlushReport>& report, wire::Lane lane) {
     hub_.mark_tells(report, lane);
@@ -134,7 +136,7 @@ HandlerAdapter& Hub::attach(TransportHandler& handler, TransportControl& control
 void Hub::serve(ReportTarget& node, std::shared_ptr<RemoteMessageSink> s) {
     reporter.start(node);
     sink = std::move(s);
-    started = true;
+    if (std::exchange(started, true)) return;
     neighbours_ = LoopNeighbours::of(runtime);
     neighbours_->push_back(this);
     acceptor_.start();

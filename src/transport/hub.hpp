@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The parts of one TcpClusterTransport, wired: associations, acceptor, claims, messages.
+/// The parts of one HubTransport, wired: associations, acceptor, claims, messages.
 #include "deadlock_detector.hpp"
 #include "neighbours.hpp"
 #include "transport/association/association.hpp"
@@ -64,7 +64,6 @@ public:
     void keep_silent_connections(std::span<const UniqueAddress> monitors) override;
     std::optional<Errc> shortage() override;
     std::shared_ptr<wire::ExcessBudget> excess_budget() const override;
-    TellResult tell_from_loop(const ActorAddress& to, const Tell& tell) override;
     std::span<net::Runtime* const> loops() const noexcept override { return {}; }
     bool owes_reply(std::size_t /*loop*/) const override { return false; }
     void when_settled(UniqueFunction<void()> action) override { action(); }
@@ -98,7 +97,7 @@ public:
 
     /// The first step of start(): gives `control` to the node, and offers the features of its services.
     HandlerAdapter& attach(TransportHandler& handler, TransportControl& control);
-    /// The second step: accepts and makes connections.
+    /// The second step: accepts and makes connections. A further call replaces the node and the sink.
     void serve(ReportTarget& node, std::shared_ptr<RemoteMessageSink> sink);
 
     PeerTraffic traffic(const Address& peer); ///< any thread

@@ -1,231 +1,185 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/transport/inprocess.hpp>
 
+#include "base/utf8.hpp"
 #include "base/what_of.hpp"
-#include "inprocess/endpoint.hpp"
-#include "link/room_waiters.hpp"
-#include "node_interface.hpp"
-#include "route_queues.hpp"
+#include "hub_transport.hpp"
+#include "net/pipe.hpp"
+#include "net/runtime_gate.hpp"
+#include <atomic>
+#include <chrono>
 #include <exception>
-#include <muster/net/runtime.hpp>
-#include <muster/wire/frame.hpp>
-#include <string>
 #include <utility>
 #include <variant>
-#include <vector>
 
 namespace muster {
-
-struct InProcessRegistry::Node final : transport::InProcessEndpoint, transport::InProcessIntake {
-    using InProcessEndpoint::InProcessEndpoint;
-
-    void close_intake() override { begin_refusing_peers(); }
-    bool has_delivered_last_tells() override { return has_delivered_tells_of_peers(); }
-    void refuse_own_tells() override { begin_refusing_itself(); }
-};
-
-std::size_t InProcessRegistry::size() const {
-    const std::scoped_lock lock{mutex_};
-    return nodes_.size();
-}
-
-bool InProcessRegistry::contains(const Address& address) const { return find(address) != nullptr; }
-
-std::shared_ptr<InProcessRegistry::Node> InProcessRegistry::find(const Address& address) const {
-    const std::scoped_lock lock{mutex_};
-    const auto found = nodes_.find(address);
-    return found == nodes_.end() ? nullptr : found->second;
-}
-
-void InProcessRegistry::remove(const Node& node) {
-    const UniqueAddress self = node.address();
-    std::vector<std::shared_ptr<Node>> others;
-    {
-        const std::scoped_lock lock{mutex_};
-        const auto found = nodes_.find(self.address());
-        if (found != nodes_.end() && found->second.get() == &node) nodes_.erase(found);
-        others.reserve(nodes_.size());
-        for (const auto& [address, other] : nodes_) others.push_back(other);
-    }
-    for (const auto& other : others) other->withdraw_tells_of(node);
-}
-
 namespace {
-
-/// The handler of a transport without a daemon, which passes gossip to the application's function.
-class GossipInboxHandler final : public TransportHandler {
-public:
-    GossipInboxHandler(net::Runtime& runtime, UniqueFunction<void(GossipPdu)> inbox)
-        : runtime_(runtime), inbox_(std::make_shared<UniqueFunction<void(GossipPdu)>>(std::move(inbox))) {}
-
-    void on_message(const UniqueAddress& /*peer*/, ClusterMessage message, Instant /*received*/) override {
-        if (auto* const status = std::get_if<GossipStatus>(&message)) return pass(std::move(*status));
-        if (auto* const envelope = std::get_if<GossipEnvelope>(&message)) return pass(std::move(*envelope));
-        runtime_.metrics().counter("transport.messages.dropped.no_daemon").add();
-    }
-    void on_link(const UniqueAddress& /*peer*/, LinkEvent /*event*/) override {}
-    void on_connect_refused(const Address& /*peer*/) override {}
-    void on_quarantined_by(const UniqueAddress& /*peer*/) override {}
-
-private:
-    void pass(GossipPdu pdu) {
-        // The inbox may destroy the transport, and this object with it.
-        const auto inbox = inbox_;
-        Logger& log = runtime_.log();
-        try {
-            (*inbox)(std::move(pdu));
-        } catch (...) {
-            log.error("transport.sink.failed", {},
-                      {{"target", "the gossip inbox"}, {"error", what_of(std::current_exception())}});
-        }
-    }
-
-    net::Runtime& runtime_;
-    std::shared_ptr<UniqueFunction<void(GossipPdu)>> inbox_;
-};
 
 constexpr const char* daemon_starts_transport =
     "a daemon starts its own transport: pass the sink to spawn_daemon, and do not call start_with_inbox";
 
-bool too_large(const Tell& tell) {
-    return wire::tell_frame_bytes(tell) > wire::frame_bytes_max_default + wire::frame_header_bytes ||
-           tell.trace_context.size() > trace_context_bytes_max;
+/// How long the tells of a destroyed transport may take.
+constexpr std::chrono::minutes last_tells_time_max{1};
+
+TcpTransportOptions in_process_options() {
+    TcpTransportOptions options;
+    options.cluster_name = "in-process"; // a registry connects nodes of any system
+    options.same_host = SameHost::Off;
+    options.association_bytes_max = InProcessClusterTransport::queue_bytes_max;
+    options.handshake_timeout = std::chrono::hours{24}; // the peer has not started yet, or else it resets
+    return options;
 }
 
-} // namespace
-
-struct InProcessClusterTransport::Inbox {
-    std::mutex start_mutex;
-    std::unique_ptr<TransportHandler> handler; ///< null without start_with_inbox()
-};
-
-class InProcessClusterTransport::Route final : public transport::InProcessRoute {
+/// Passes tells on until its gate closes.
+class GatedSink final : public RemoteMessageSink {
 public:
-    Route(std::shared_ptr<InProcessRegistry> registry, std::weak_ptr<InProcessRegistry::Node> from,
-          Address to)
-        : registry_(std::move(registry)), from_(std::move(from)), to_(std::move(to)) {}
+    GatedSink(std::shared_ptr<RuntimeGate> gate, std::shared_ptr<RemoteMessageSink> sink) noexcept
+        : gate_(std::move(gate)), sink_(std::move(sink)) {}
 
-    TellResult tell(const Tell& tell) override { return send(tell, {}); }
-
-    bool is_peer_leaving() const noexcept override {
-        const auto from = from_.lock();
-        const auto target = registry_->find(to_);
-        return from && target && target->refuses(*from);
-    }
-
-    /// `done` is empty for a plain tell.
-    TellResult send(const Tell& tell, UniqueFunction<void(TellResult)> done) {
-        const auto from = from_.lock();
-        const auto target = registry_->find(to_);
-        const bool fits = !too_large(tell);
-        if (fits && from && target && !from->has_quarantined(target->address()))
-            return target->accept_tell(*from, tell, std::move(done));
-        const TellResult refusal = fits ? TellResult::NoRoute : TellResult::TooLarge;
-        if (from) from->finish_tell(refusal, std::move(done));
-        return refusal;
-    }
-
-    /// tell() never answers Full.
-    result<void> when_room(const Tell& /*refused*/, UniqueFunction<void()> callback) override {
-        const auto from = from_.lock();
-        if (!from || !from->post(std::move(callback))) return transport::route_has_ended();
-        return {};
+    void deliver(std::string_view /*target_path*/, std::string_view /*manifest*/, const Slice& /*payload*/,
+                 std::optional<std::string_view> /*sender_path*/) override {}
+    void deliver_batch(std::span<const ReceivedTell> tells) override {
+        gate_->pass([&](net::Runtime&) { sink_->deliver_batch(tells); });
     }
 
 private:
-    const std::shared_ptr<InProcessRegistry> registry_;
-    const std::weak_ptr<InProcessRegistry::Node> from_;
-    const Address to_;
+    const std::shared_ptr<RuntimeGate> gate_;
+    const std::shared_ptr<RemoteMessageSink> sink_;
 };
 
-InProcessClusterTransport::InProcessClusterTransport(std::shared_ptr<InProcessRegistry> registry,
-                                                     net::Runtime& runtime,
-                                                     std::shared_ptr<InProcessRegistry::Node> node)
-    : registry_(std::move(registry)), runtime_(runtime), node_(std::move(node)),
-      inbox_(std::make_shared<Inbox>()) {}
+} // namespace
+
+InProcessRegistry::InProcessRegistry() : pipes_(std::make_shared<net::Pipes>()) {}
+
+std::size_t InProcessRegistry::size() const { return pipes_->size(); }
+
+bool InProcessRegistry::contains(const Address& address) const { return pipes_->contains(address); }
+
+/// The handler of a transport without a daemon, and what any thread may know of a transport's life.
+class InProcessClusterTransport::Inbox final : public TransportHandler {
+public:
+    enum class Starter : std::uint8_t { Nobody, Inbox, Handler };
+
+    Inbox(net::Runtime& runtime, net::Listener& own)
+        : listener(own), runtime_gate(lifetime_gate(runtime)), calls(runtime) {}
+
+    void on_message(const UniqueAddress& /*peer*/, ClusterMessage message, Instant /*received*/) override {
+        calls.pass([&](net::Runtime& runtime) {
+            try {
+                if (auto* const status = std::get_if<GossipStatus>(&message))
+                    gossip(std::move(*status));
+                else if (auto* const envelope = std::get_if<GossipEnvelope>(&message))
+                    gossip(std::move(*envelope));
+                else
+                    runtime.metrics().counter("transport.messages.dropped.no_daemon").add();
+            } catch (...) {
+                runtime.log().error(
+                    "transport.sink.failed", {},
+                    {{"target", "the gossip inbox"}, {"error", what_of(std::current_exception())}});
+            }
+        });
+    }
+    void on_link(const UniqueAddress& /*peer*/, LinkEvent /*event*/) override {}
+    void on_connect_refused(const Address& /*peer*/) override {}
+    void on_quarantined_by(const UniqueAddress& /*peer*/) override {}
+    bool is_acquainted(const Address& /*address*/) const override { return true; }
+
+    net::Listener& listener; ///< the Hub's
+    const std::shared_ptr<RuntimeGate> runtime_gate;
+    RuntimeGate calls; ///< of `gossip` and the sink; closed when the transport is destroyed
+    UniqueFunction<void(GossipPdu)> gossip;
+    std::atomic<Starter> starter{Starter::Nobody};
+    std::atomic<bool> has_shut_down{false};
+};
+
+InProcessClusterTransport::InProcessClusterTransport(std::shared_ptr<Impl> impl,
+                                                     std::shared_ptr<Inbox> inbox) noexcept
+    : HubTransport(std::move(impl)), inbox_(std::move(inbox)) {}
 
 result<std::unique_ptr<InProcessClusterTransport>>
 InProcessClusterTransport::create(std::shared_ptr<InProcessRegistry> registry, net::Runtime& runtime,
                                   UniqueAddress self) {
     if (!registry) return Error{Errc::invalid_argument, "registry", "pass InProcessRegistry::create()"};
-    auto node = std::make_shared<InProcessRegistry::Node>(runtime, self);
-    {
-        const std::scoped_lock lock{registry->mutex_};
-        if (!registry->nodes_.emplace(self.address(), node).second)
-            return Error{Errc::address_in_use,
-                         self.address().to_string(),
-                         "another node in this process uses this address",
-                         {}};
-    }
+    if (!transport::peers_can_read(self.address()))
+        return Error{Errc::invalid_argument, "address " + to_utf8(self.address().to_string()),
+                     "use Address::remote or Address::local, with names that have no spaces or separators"};
+    auto listener = registry->pipes_->listen(runtime, self.address());
+    if (!listener) return listener.error();
+
+    auto inbox = std::make_shared<Inbox>(runtime, **listener);
+    auto hub =
+        std::make_shared<Impl>(runtime, in_process_options(), nullptr, *std::move(listener), std::move(self));
+    hub->pipes = registry->pipes_;
+    // A link may open before a daemon has added its services.
+    hub->identity.set_offer({.features = wire::features_known});
     return std::unique_ptr<InProcessClusterTransport>{
-        new InProcessClusterTransport{std::move(registry), runtime, std::move(node)}};
+        new InProcessClusterTransport{std::move(hub), std::move(inbox)}};
 }
 
+/// Unless the Hub could still call a handler that ends with the transport, its own loop shuts it down.
 InProcessClusterTransport::~InProcessClusterTransport() {
-    node_->detach();
-    registry_->remove(*node_);
+    if (impl_->fork_stamp.is_orphaned()) return;
+    inbox_->listener.close();
+    inbox_->calls.close();
+    const bool has_runtime = inbox_->runtime_gate->pass([this](net::Runtime& runtime) {
+        if (inbox_->starter == Inbox::Starter::Handler && !inbox_->has_shut_down) return;
+        runtime.post(
+            [&runtime, inbox = inbox_, rest = std::make_unique<HubTransport>(std::move(impl_))]() mutable {
+                HubTransport& ending = *rest;
+                ending.shutdown(runtime.monotonic_now() + last_tells_time_max,
+                                [inbox, kept = std::move(rest)] {});
+            });
+    });
+    if (!has_runtime) keep_for_ever(std::move(impl_)); // its destructor would use the Runtime
 }
-
-UniqueAddress InProcessClusterTransport::self() const { return node_->address(); }
 
 void InProcessClusterTransport::start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> sink) {
-    const std::scoped_lock lock{inbox_->start_mutex};
-    if (inbox_->handler)
-        runtime_.log().error("transport.inbox.replaced", {}, {{"advice", daemon_starts_transport}});
-    if (auto* const hooks = dynamic_cast<transport::NodeHooks*>(&handler)) hooks->attach_in_process(*node_);
-    node_->start(handler, std::move(sink));
-}
-
-void InProcessClusterTransport::use_shapes(std::shared_ptr<wire::ShapeDirectory> shapes) {
-    node_->use_shapes(std::move(shapes));
+    if (inbox_->starter.exchange(Inbox::Starter::Handler) == Inbox::Starter::Inbox)
+        impl_->log().error("transport.inbox.replaced", {}, {{"advice", daemon_starts_transport}});
+    HubTransport::start(handler, std::move(sink));
 }
 
 result<void> InProcessClusterTransport::start_with_inbox(UniqueFunction<void(GossipPdu)> gossip_inbox,
                                                          std::shared_ptr<RemoteMessageSink> sink) {
     if (!gossip_inbox) return Error{Errc::invalid_argument, "gossip inbox", "pass a non-empty function"};
-    const std::scoped_lock lock{inbox_->start_mutex};
-    if (node_->has_started())
+    if (auto before = Inbox::Starter::Nobody;
+        !inbox_->starter.compare_exchange_strong(before, Inbox::Starter::Inbox))
         return Error{Errc::invalid_argument, "a transport that has started", daemon_starts_transport};
-    inbox_->handler = std::make_unique<GossipInboxHandler>(runtime_, std::move(gossip_inbox));
-    node_->start(*inbox_->handler, std::move(sink));
+    inbox_->gossip = std::move(gossip_inbox);
+    if (sink) sink = std::make_shared<GatedSink>(std::shared_ptr<RuntimeGate>{inbox_, &inbox_->calls}, sink);
+    impl_->runtime.post([hub = impl_, inbox = inbox_, gated = std::move(sink)] {
+        if (inbox->starter == Inbox::Starter::Inbox && !hub->stopping) hub->start(*inbox, gated);
+    });
     return {};
 }
 
 void InProcessClusterTransport::send(const Destination& to, const ClusterMessage& message) noexcept {
-    const auto target = registry_->find(to.address);
-    if (target && node_->has_quarantined(target->address())) {
-        runtime_.metrics().counter("transport.messages.dropped.quarantined").add();
-        return;
+    if (impl_->runtime.in_runtime_thread()) return HubTransport::send(to, message);
+    impl_->runtime.post([hub = impl_, to, message] { hub->routes().send(to, message); });
+}
+
+TellResult InProcessClusterTransport::send_remote(const Address& to, const Tell& message) {
+    const auto association = impl_->pipes->contains(to) ? impl_->association_with(to) : nullptr;
+    if (!association) {
+        impl_->counters.tells_refused_no_route.add();
+        return TellResult::NoRoute;
     }
-    if (target && target->accept_message(self(), to.uid, message)) return;
-    runtime_.metrics().counter("transport.messages.dropped.no_route").add();
-    node_->accept_refusal(to.address);
+    transport::TellQueues& tells = association->tells();
+    if (message.priority || tells.is_peer_leaving()) return tells.tell(message);
+    // Past the pause of its recipient. A receiver without room for it withholds the lane's credit.
+    return tells.get(tells.lane_for(message)).tell(message);
 }
 
-TellResult InProcessClusterTransport::tell(const Address& to, const Tell& tell) {
-    return Route{registry_, node_, to}.tell(tell);
-}
-
-TellRoute InProcessClusterTransport::route(const Address& to) {
-    return TellRoute{std::make_shared<Route>(registry_, node_, to)};
-}
-
-void InProcessClusterTransport::tell_when_room(const Address& to, const Tell& tell,
-                                               UniqueFunction<void(TellResult)> done) {
-    Route{registry_, node_, to}.send(tell, std::move(done));
-}
-
-void InProcessClusterTransport::quarantine(const UniqueAddress& node, bool harmless) {
-    node_->quarantine(node, harmless);
-    const auto target = registry_->find(node.address());
-    if (!harmless && target) target->accept_quarantine(self(), node);
-}
-
-void InProcessClusterTransport::renew_incarnation(Uid uid) { node_->renew_incarnation(uid); }
-
-void InProcessClusterTransport::shutdown(Instant /*deadline*/, UniqueFunction<void()> done) {
-    registry_->remove(*node_);
-    node_->shutdown(std::move(done));
+void InProcessClusterTransport::shutdown(Instant deadline, UniqueFunction<void()> done) {
+    inbox_->listener.close();
+    auto begin = [hub = impl_, inbox = inbox_, deadline, done = std::move(done)]() mutable {
+        hub->shutdown(deadline, [inbox, report = std::move(done)]() mutable {
+            inbox->has_shut_down = true;
+            report();
+        });
+    };
+    if (impl_->runtime.in_runtime_thread()) return begin();
+    impl_->runtime.post(std::move(begin));
 }
 
 } // namespace muster

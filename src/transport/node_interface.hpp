@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The private interface between a node and a TcpClusterTransport (transport.md, The interface to the node).
+/// The private interface between a node and a HubTransport (transport.md, The interface to the node).
 ///
 /// NodeHooks extends the public TransportHandler, and TransportControl the public ClusterTransport. Either
-/// side works without the other, because applications have their own transports and handlers. All calls are
-/// made on the node's loop.
+/// side works without the other: a GossipTransportAdapter has no control, and a transport may run without a
+/// daemon. All calls are made on the node's loop.
 #include "base/dropped_asks.hpp"
 #include "cluster/failure/local_health.hpp"
 #include "cluster/protocol/own_side.hpp"
@@ -19,7 +19,35 @@ struct ExcessBudget;
 class ShapeDirectory;
 } // namespace muster::wire
 
+namespace muster::detail {
+
+/// What carries a transport's messages.
+enum class TransportMedium : std::uint8_t {
+    Network,
+    Memory,
+    OwnCarrier, ///< an application's GossipTransport, which carries no tells
+};
+
+/// The private part of ClusterTransport.
+struct TransportAccess {
+    static TransportMedium medium(const ClusterTransport& transport) noexcept { return transport.medium(); }
+    static TellResult tell_from_loop(ClusterTransport& transport, const ActorAddress& to, const Tell& tell) {
+        return transport.tell_from_loop(to, tell);
+    }
+};
+
+} // namespace muster::detail
+
 namespace muster::transport {
+
+/// False for a GossipTransportAdapter. Any thread.
+inline bool carries_tells(const ClusterTransport& transport) noexcept {
+    return muster::detail::TransportAccess::medium(transport) != muster::detail::TransportMedium::OwnCarrier;
+}
+/// Whether peers dial the transport's host. Otherwise its address says nothing about its reach. Any thread.
+inline bool uses_network(const ClusterTransport& transport) noexcept {
+    return muster::detail::TransportAccess::medium(transport) == muster::detail::TransportMedium::Network;
+}
 
 class FlushReport;
 
@@ -39,7 +67,7 @@ protected:
     ~FrameService() = default;
 };
 
-/// The calls that a node makes to its TcpClusterTransport beyond the public ClusterTransport.
+/// The calls that a node makes to its HubTransport beyond the public ClusterTransport.
 class TransportControl {
 public:
     /// Offers the frame's feature to all peers. Call it inside NodeHooks::attach(), once for a frame.
@@ -50,9 +78,6 @@ public:
     /// FrameService::on_unsent() follows.
     virtual bool send_frame(const wire::ServiceFrame& frame, const UniqueAddress& to,
                             std::span<const std::byte> fields) = 0;
-
-    /// As ClusterTransport::tell_actor(), for a tell without priority. It needs fewer atomic operations.
-    virtual TellResult tell_from_loop(const ActorAddress& to, const Tell& tell) = 0;
 
     /// For the first round of a leave: pauses these recipients at all peers, in place of the last call's.
     virtual void pause_senders(const wire::PauseRules& rules) = 0;
@@ -105,21 +130,7 @@ protected:
     ~TransportControl() = default;
 };
 
-/// What a leave needs of an InProcessClusterTransport, whose receiver refuses tells itself.
-class InProcessIntake {
-public:
-    /// For the second round: the application's tells from other nodes answer NoRoute from now on.
-    virtual void close_intake() = 0;
-    /// After close_intake(): whether the sink has had all such tells that were accepted.
-    virtual bool has_delivered_last_tells() = 0;
-    /// From now on those of the node itself answer NoRoute too.
-    virtual void refuse_own_tells() = 0;
-
-protected:
-    ~InProcessIntake() = default;
-};
-
-/// The calls that a TcpClusterTransport makes to its node beyond the public TransportHandler. A handler that
+/// The calls that a HubTransport makes to its node beyond the public TransportHandler. A handler that
 /// does not implement NodeHooks gets the defaults.
 class NodeHooks {
 public:
@@ -159,10 +170,6 @@ public:
     virtual void on_io_loop_stalled() {}
     /// All loops have replied to the probe that was sent at `sent`.
     virtual void on_io_loops_replied(Instant /*sent*/) {}
-
-    /// The only call of an InProcessClusterTransport, when it starts. `intake` lives as long as the
-    /// transport.
-    virtual void attach_in_process(InProcessIntake& /*intake*/) {}
 
 protected:
     ~NodeHooks() = default;

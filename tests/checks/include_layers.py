@@ -32,7 +32,6 @@ BELOW_TRANSPORT = CLUSTER | {'base', 'wire', 'net'}
 TRANSPORT_VALUES = {'transport/link', 'transport/session'}
 TRANSPORT_PARTS = {
     'transport/common': set(),
-    'transport/inprocess': set(),
     'transport/sending': {'transport/common'},
     'transport/receiving': {'transport/common'},
     'transport/connecting': {'transport/common', 'transport/sending', 'transport/receiving'},

@@ -38,9 +38,9 @@ NAMES = {
                           'UnreachableDataCenter ReachableDataCenter',
     'node/event_bus.hpp': 'ClusterEventBus SubscriptionHandle',
     'wire/frame.hpp': 'ClusterFrame',
-    'transport/transport.hpp': 'GossipTransport RemoteMessageSink deliver',
+    'transport/transport.hpp': 'GossipTransport RemoteMessageSink deliver shutdown',
     'transport/inprocess.hpp': 'InProcessRegistry InProcessClusterTransport',
-    'transport/tcp.hpp': 'TcpClusterTransport send_remote shutdown',
+    'transport/tcp.hpp': 'TcpClusterTransport send_remote',
     'transport/recording_sink.hpp': 'RecordingSink RemoteTellRecord',
     'node/daemon.hpp': 'DaemonConfig DaemonCmd DaemonSnapshot ClusterDaemonHandle spawn_daemon spawn_daemon_with_sbr apply_gossip '
                        'gossip_inbox snapshot events',

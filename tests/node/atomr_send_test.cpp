@@ -55,6 +55,20 @@ TEST_F(AtomrSend, KeepsTheOrderOfSmallAndLargeTellsOnOneConnection) {
     EXPECT_EQ(count("queued_bytes"), 0);
 }
 
+TEST_F(AtomrSend, TellsFromTheLoopTakeThePeersLinkToo) {
+    start_nodes();
+    net::Runtime& loop = *world[0].runtime;
+    loop.post([&] { EXPECT_EQ(tell_peer("plain"), TellResult::Queued); });
+    const auto awaited = [&]() -> net::Task<void> {
+        const ActorAddress to = actor();
+        const Tell tell = text("awaited");
+        const result<void> told = co_await node(0).async_tell(to, tell, boost::asio::use_awaitable);
+        EXPECT_TRUE(told);
+    };
+    boost::asio::co_spawn(loop.executor(), awaited, log_uncaught);
+    EXPECT_TRUE(peer_receives(atomr_tell(path, "plain") + atomr_tell(path, "awaited")));
+}
+
 TEST_F(AtomrSend, OwnSendersGetTheAddressOfTheListener) {
     start_nodes([](AtomrOptions& options) {
         options.advertised_host = "gateway";

@@ -3,7 +3,7 @@
 /// For nodes whose handshake offers other features than this build does.
 #include "transport/association/association.hpp"
 #include "transport/common/guard.hpp"
-#include "transport/hub.hpp"
+#include "transport/hub_transport.hpp"
 #include <gtest/gtest.h>
 #include <memory>
 #include <muster/sim/world.hpp>
@@ -12,45 +12,18 @@
 
 namespace muster::test {
 
-/// A transport around a given Hub.
-class HubTransport final : public ClusterTransport {
+/// It never offers the features in `lacks`, not even those of the services of its node.
+class LimitedTransport final : public muster::detail::HubTransport {
 public:
-    /// It never offers the features in `lacks`, not even those of the services of its node.
-    HubTransport(std::shared_ptr<transport::Hub> hub, std::uint64_t lacks)
-        : hub_(std::move(hub)), lacks_(lacks) {}
-    ~HubTransport() override { hub_->abandon(); }
+    LimitedTransport(std::shared_ptr<Impl> hub, std::uint64_t lacks)
+        : HubTransport(std::move(hub)), lacks_(lacks) {}
 
-    UniqueAddress self() const override { return hub_->identity.self(); }
     void start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> sink) override {
-        hub_->start(handler, std::move(sink));
-        hub_->identity.set_offer({.features = hub_->identity.offer().features & ~lacks_});
-    }
-    void send(const Destination& to, const ClusterMessage& message) noexcept override {
-        hub_->routes().send(to, message);
-    }
-    TellResult tell(const Address& to, const Tell& tell) override {
-        const auto association = hub_->table().get(to);
-        return association ? association->tells().tell(tell) : TellResult::NoRoute;
-    }
-    TellRoute route(const Address& to) override {
-        const auto association = hub_->table().get(to);
-        return association ? association->route() : TellRoute{};
-    }
-    void tell_when_room(const Address& to, const Tell& tell, UniqueFunction<void(TellResult)> done) override {
-        if (const auto association = hub_->table().get(to))
-            association->tells().tell_when_room(tell, std::move(done));
-    }
-    void quarantine(const UniqueAddress& node, bool harmless) override { hub_->quarantine(node, harmless); }
-    void expect(const UniqueAddress& node) override { hub_->expect(node); }
-    bool proves_addresses() const noexcept override { return true; }
-    void prove(const UniqueAddress& node) override { hub_->claims().prove(node); }
-    void renew_incarnation(Uid uid) override { hub_->renew_incarnation(uid); }
-    void shutdown(Instant deadline, UniqueFunction<void()> done) override {
-        hub_->shutdown(deadline, std::move(done));
+        HubTransport::start(handler, std::move(sink));
+        impl_->identity.set_offer({.features = impl_->identity.offer().features & ~lacks_});
     }
 
 private:
-    const std::shared_ptr<transport::Hub> hub_;
     const std::uint64_t lacks_;
 };
 
@@ -66,8 +39,8 @@ public:
 
         config.transport.cluster_name = self.address().system;
         const net::Endpoint endpoint = world.network().address(world.host(machine), *self.address().port);
-        const auto hub = std::make_shared<transport::Hub>(*runtime_, config.transport, nullptr,
-                                                          runtime_->listen(endpoint, {}).value(), self);
+        const auto hub = std::make_shared<LimitedTransport::Impl>(
+            *runtime_, config.transport, nullptr, runtime_->listen(endpoint, {}).value(), self);
 
         DaemonConfig& daemon = config.daemon;
         daemon.restarts_when_downed = true;
@@ -76,7 +49,7 @@ public:
         daemon.cluster.seed_nodes = {world[0].address};
         daemon.cluster.gossip_bytes_max = config.transport.frame_bytes_max / 4;
         daemon.join_settings["transport.frame-bytes-max"] = std::to_string(config.transport.frame_bytes_max);
-        node = spawn_daemon(*runtime_, std::make_shared<HubTransport>(hub, lacks), daemon).value();
+        node = spawn_daemon(*runtime_, std::make_shared<LimitedTransport>(hub, lacks), daemon).value();
         world.run_for(std::chrono::seconds{5});
         EXPECT_EQ(node.snapshot().self_status(), MemberStatus::Up);
     }

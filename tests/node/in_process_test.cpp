@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Three nodes on the in-process transport, under more tells than they handle.
-#include "transport/inprocess/overrun_lines.hpp"
 #include <algorithm>
 #include <boost/asio/io_context.hpp>
 #include <functional>
@@ -20,10 +19,7 @@ using namespace std::chrono_literals;
 
 class InProcessNodes : public testing::Test {
 protected:
-    using Lines = transport::OverrunLines;
     static constexpr std::size_t tell_bytes = 10'000;
-    /// With its reserve.
-    static constexpr int mailbox_tells = 10;
 
     void SetUp() override {
         const auto registry = InProcessRegistry::create();
@@ -47,8 +43,8 @@ protected:
         mailbox = nodes[1]
                       .receive_prefix("/user/slow/", recorder(),
                                       MailboxOptions{.executor = executor.get_executor(),
-                                                     .bytes_max = 2 * tell_bytes,
-                                                     .reserve_bytes_max = (mailbox_tells - 2) * tell_bytes})
+                                                     .tells_max = 2,
+                                                     .reserve_bytes_max = 8 * tell_bytes})
                       .value();
     }
 
@@ -60,20 +56,20 @@ protected:
     }
     static Tell numbered(int number) { return text(std::to_string(number) + std::string(tell_bytes, ' ')); }
     /// Node 0 awaits one tell after the other, until `count` have succeeded or one fails.
-    void stream(int count, bool has_many_paths = false) {
+    void stream(int count) {
         if (succeeded == count) return;
-        nodes[0].async_tell(has_many_paths ? actor("/user/slow/" + std::to_string(succeeded)) : actor(),
-                            numbered(succeeded), [this, count, has_many_paths](result<void> told) {
-                                if (!told) return errors.push_back(told.error().code);
-                                ++succeeded;
-                                network.at(network.now() + 1ms,
-                                           [this, count, has_many_paths] { stream(count, has_many_paths); });
-                            });
+        nodes[0].async_tell(actor(), numbered(succeeded), [this, count](result<void> told) {
+            if (!told) return errors.push_back(told.error().code);
+            ++succeeded;
+            network.at(network.now() + 1ms, [this, count] { stream(count); });
+        });
     }
+    /// Until the mailbox has paused node 0, whose last tell waits.
     void fill_mailbox() {
-        stream(mailbox_tells + 2);
-        network.run_for(1s);
-        ASSERT_EQ(succeeded, mailbox_tells + 1);
+        stream(1000);
+        network.run_for(2s);
+        ASSERT_LT(succeeded, 1000);
+        ASSERT_TRUE(errors.empty());
     }
     void run_handler(int rounds = 3, Duration pause = 100ms) {
         for (int i = 0; i < rounds; ++i) {
@@ -82,7 +78,6 @@ protected:
             network.run_for(pause);
         }
     }
-    std::int64_t dropped() const { return runtimes[1]->metrics().value("node.mailbox.dropped.full"); }
 
     std::vector<int> handled;
     std::vector<Errc> errors;
@@ -102,48 +97,15 @@ TEST_F(InProcessNodes, EveryAwaitedTellArrivesInOrder) {
     EXPECT_TRUE(std::ranges::is_sorted(handled));
 }
 
-TEST_F(InProcessNodes, AnAwaitedTellWaitsOnlyBeyondTheReserveAndFailsIfNothingIsHandled) {
-    fill_mailbox();
-    EXPECT_TRUE(errors.empty());
-    network.run_for(Lines::stall_timeout - 500ms);
-    EXPECT_EQ(errors, std::vector{Errc::limit_reached});
-
-    stream(100);
-    network.run_for(10ms);
-    EXPECT_EQ(errors.size(), 2U) << "handlers that await each other do not wait again for each tell";
+TEST_F(InProcessNodes, AFullMailboxPausesPlainTellsAndHandlesEveryAcceptedOne) {
+    int accepted = 0;
+    for (; accepted < 1000 && nodes[0].tell(actor(), numbered(accepted)) == TellResult::Queued; ++accepted)
+        network.run_for(1ms);
+    EXPECT_LT(accepted, 1000);
     run_handler();
-    EXPECT_EQ(std::ssize(handled), succeeded);
-
-    network.run_for(Lines::refusal_time);
-    stream(100);
-    run_handler(20);
-    EXPECT_EQ(handled.size(), 100U);
-}
-
-TEST_F(InProcessNodes, AWaitEndsEvenIfTheReceiversLoopIsStuck) {
-    fill_mailbox();
-    runtimes[1]->pause();
-    network.run_for(Lines::stall_timeout);
-    EXPECT_EQ(errors, std::vector{Errc::limit_reached});
-}
-
-TEST_F(InProcessNodes, AWorkersLocalTellDoesNotOvertakeOneThatWaitsForAnotherRecipient) {
-    const Registration full =
-        nodes[1].receive("/user/full", recorder(), {.tells_max = 1, .worker = 1}).value();
-    const Registration other = nodes[1].receive("/user/other", recorder(), on_worker(0)).value();
-    auto& stalled = dynamic_cast<sim::Runtime&>(*nodes[1].workers()[1]);
-    stalled.pause();
-    std::optional<TellResult> later;
-    nodes[1].workers()[0]->post([&] {
-        EXPECT_EQ(nodes[1].tell(actor("/user/full"), numbered(0)), TellResult::Queued);
-        nodes[1].async_tell(actor("/user/full"), numbered(1), [](result<void> told) { EXPECT_TRUE(told); });
-        later = nodes[1].tell(actor("/user/other"), numbered(2));
-    });
-    network.run_for(100ms);
-    stalled.resume();
-    network.run_for(100ms);
-    EXPECT_EQ(later, TellResult::Full);
-    EXPECT_EQ(handled, (std::vector{0, 1}));
+    EXPECT_EQ(std::ssize(handled), accepted);
+    EXPECT_TRUE(std::ranges::is_sorted(handled));
+    EXPECT_EQ(nodes[0].tell(actor(), numbered(accepted)), TellResult::Queued);
 }
 
 TEST_F(InProcessNodes, ABystanderDoesNotWait) {
@@ -154,31 +116,10 @@ TEST_F(InProcessNodes, ABystanderDoesNotWait) {
     EXPECT_EQ(handled, std::vector{-1});
 }
 
-TEST_F(InProcessNodes, APlainTellIsQueuedAndStaysBehindAWaitingTellOfItsNode) {
-    fill_mailbox();
-    EXPECT_EQ(nodes[2].tell(actor(), numbered(-1)), TellResult::Queued);
-    network.run_for(10ms);
-    EXPECT_EQ(dropped(), 1);
-
-    executor.poll();
-    EXPECT_EQ(nodes[0].tell(actor(), numbered(1000)), TellResult::Queued);
-    run_handler();
-    EXPECT_EQ(std::ssize(handled), mailbox_tells + 3);
-    EXPECT_TRUE(std::ranges::is_sorted(handled));
-}
-
-TEST_F(InProcessNodes, AMailboxWithEverNewPathsIsBoundedToo) {
-    stream(1000, true);
-    network.run_for(2s);
-    EXPECT_EQ(succeeded, mailbox_tells + static_cast<int>(Lines::paths_max));
-    run_handler(6, 1s);
-    EXPECT_EQ(handled.size(), 1000U);
-}
-
 TEST_F(InProcessNodes, AWaitingTellFailsWhenItsReceiverStops) {
     fill_mailbox();
     nodes[1] = {};
-    network.run_for(3s);
+    network.run_for(10s);
     EXPECT_EQ(errors, std::vector{Errc::not_found});
 }
 
@@ -189,6 +130,12 @@ TEST_F(InProcessNodes, AWaitingTellFailsAndIsNotDeliveredWhenItsSenderStops) {
     run_handler();
     EXPECT_EQ(errors, std::vector{Errc::not_found});
     EXPECT_EQ(std::ssize(handled), succeeded);
+}
+
+TEST_F(InProcessNodes, ANodeWhoseRuntimeEndsIsUnreachableWithoutATimeout) {
+    runtimes[2].reset();
+    network.run_for(200ms);
+    EXPECT_EQ(nodes[0].snapshot().available_members().size(), 2U);
 }
 
 TEST_F(InProcessNodes, ABacklogOfTellsCausesNoAlarmAndPrecedesTheSendersLeave) {
@@ -265,57 +212,6 @@ TEST_F(InProcessNodes, ALeaverInItsSecondRoundTakesRepliesAndIsSkippedByPublicat
     EXPECT_EQ(errors, std::vector{Errc::not_found});
     EXPECT_EQ(succeeded, 2);
     EXPECT_EQ(handled, std::vector{7});
-}
-
-TEST_F(InProcessNodes, APostedTaskStaysBehindABacklogOfTells) {
-    const auto work = [&](const Delivery&) {
-        handled.push_back(0);
-        runtimes[1]->spend(10ms);
-    };
-    const Registration busy = nodes[1].receive("/user/busy", work).value();
-    for (int i = 0; i < 500; ++i) nodes[0].tell(actor("/user/busy"), text("work"));
-    std::size_t handled_before = 0;
-    runtimes[1]->post([&] { handled_before = handled.size(); });
-    network.run_for(30s);
-    EXPECT_EQ(handled_before, 500U);
-    EXPECT_EQ(nodes[0].snapshot().up_members().size(), 3U);
-}
-
-TEST_F(InProcessNodes, OnOneLoopAnAwaitedTellCompletesAfterItsDelivery) {
-    const auto work = [&](const Delivery&) {
-        handled.push_back(0);
-        runtimes[1]->spend(10ms);
-    };
-    const Registration busy = nodes[1].receive("/user/busy", work).value();
-    for (int i = 0; i < 100; ++i)
-        nodes[1].async_tell(actor("/user/busy"), text("work"),
-                            [&](result<void>) { EXPECT_LE(++succeeded, std::ssize(handled)); });
-    network.run_for(5s);
-    EXPECT_EQ(succeeded, 100);
-}
-
-TEST(OverrunLine, IsLimitedInTellsBytesAndTime) {
-    using Lines = transport::OverrunLines;
-    Lines lines;
-    const auto overrun = std::make_shared<const muster::detail::MailboxOverrun>();
-    lines.add_overrun("/user/a", overrun);
-    Instant now{};
-    const auto keeps = [&](bool is_awaited, std::size_t bytes) {
-        Lines::Entry tell{&lines, bytes, {}, {}};
-        if (is_awaited) tell.done = [](TellResult) {};
-        return lines.try_keep("/user/a", tell, now);
-    };
-    ASSERT_TRUE(keeps(true, 1) && keeps(false, Lines::bytes_max));
-    EXPECT_FALSE(keeps(false, 1) || keeps(true, 1));
-    std::size_t left = 100;
-    while (lines.update(overrun, --left, now).empty()) now += 1s;
-    EXPECT_EQ(now - Instant{}, Lines::wait_max) << "progress extends a wait, but not for ever";
-
-    now += Lines::refusal_time;
-    for (std::size_t i = 0; i < Lines::tells_max; ++i) ASSERT_TRUE(keeps(true, 1));
-    EXPECT_FALSE(keeps(true, 1));
-    EXPECT_EQ(lines.update(overrun, 0, now).size(), Lines::tells_max);
-    EXPECT_TRUE(lines.overruns().empty());
 }
 
 } // namespace

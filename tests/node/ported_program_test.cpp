@@ -127,12 +127,10 @@ TEST_F(PortedProgram, GetsAnErrorForANullTransportOrAnAddressWithoutAHost) {
                 testing::HasSubstr("use Address::remote"));
 }
 
-TEST_F(PortedProgram, MayUseAHostWithoutAPortInProcess) {
-    const Address self{"akka", "test", "node", std::nullopt};
-    auto daemon = spawn_daemon(*runtime, transport_at(self), {}).value();
-    daemon.join(self);
-    network.run_for(5s);
-    EXPECT_EQ(daemon.snapshot().self_status(), MemberStatus::Up);
+TEST_F(PortedProgram, GetsAnErrorForAnAddressThatPeersCouldNotRead) {
+    for (const Address& self : {Address{"akka", "test", "node", std::nullopt}, Address::local("akka", "a b")})
+        EXPECT_EQ(InProcessClusterTransport::create(registry, *runtime, {self, Uid{1}}).error(),
+                  Errc::invalid_argument);
 }
 
 TEST_F(PortedProgram, GetsAnErrorForARefereeObjectOfAnotherCluster) {

@@ -187,56 +187,5 @@ TEST_F(PreparedTells, FailAsACallbackDoesOnceTheNodeHasEnded) {
     EXPECT_EQ(await_on(world[0].runtime->executor(), std::move(send)), callback.errors.begin()->first);
 }
 
-/// An application's transport around the TCP transport.
-class TellCountingTransport final : public ClusterTransport {
-public:
-    explicit TellCountingTransport(std::unique_ptr<ClusterTransport> below) : below_(std::move(below)) {}
-
-    UniqueAddress self() const override { return below_->self(); }
-    void start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> sink) override {
-        below_->start(handler, std::move(sink));
-    }
-    void send(const Destination& to, const ClusterMessage& message) noexcept override {
-        below_->send(to, message);
-    }
-    TellResult tell(const Address& to, const Tell& tell) override {
-        ++tells;
-        return below_->tell(to, tell);
-    }
-    TellRoute route(const Address& to) override { return below_->route(to); }
-    void tell_when_room(const Address& to, const Tell& tell, UniqueFunction<void(TellResult)> done) override {
-        ++tells;
-        below_->tell_when_room(to, tell, std::move(done));
-    }
-    void quarantine(const UniqueAddress& node, bool harmless) override { below_->quarantine(node, harmless); }
-    void renew_incarnation(Uid uid) override { below_->renew_incarnation(uid); }
-    void shutdown(Instant deadline, UniqueFunction<void()> done) override {
-        below_->shutdown(deadline, std::move(done));
-    }
-
-    std::size_t tells = 0;
-
-private:
-    const std::unique_ptr<ClusterTransport> below_;
-};
-
-TEST(TellsFromTheLoop, PassThroughAnApplicationsTransport) {
-    sim::Network network;
-    const auto runtime = network.make_runtime(network.add_host("one"));
-    TcpTransportOptions options;
-    options.cluster_name = "test";
-    const auto transport =
-        std::make_shared<TellCountingTransport>(TcpClusterTransport::listen(*runtime, options).value());
-    ClusterDaemonHandle daemon = spawn_daemon(*runtime, transport, DaemonConfig{}).value();
-    network.run_for(10ms);
-    const ActorAddress to = ActorAddress::of(daemon.address(), "/user/a").value();
-    runtime->post([&] { EXPECT_EQ(daemon.tell(to, text("plain")), TellResult::Queued); });
-    boost::asio::co_spawn(runtime->executor(),
-                          daemon.async_tell(to, text("awaited"), boost::asio::use_awaitable),
-                          boost::asio::detached);
-    network.run_for(10ms);
-    EXPECT_EQ(transport->tells, 2U);
-}
-
 } // namespace
 } // namespace muster::test

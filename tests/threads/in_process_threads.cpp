@@ -22,7 +22,7 @@ Address address_in_one_process(std::size_t i) {
     return Address::remote("akka", "threads", "node", static_cast<std::uint16_t>(1 + i));
 }
 
-// Each handler's first call floods the other's mailbox, so both wait until one of them gets errors.
+// Each handler's first call floods the other's mailbox, and blocks until its tells are accepted.
 TEST(InProcessThreads, HandlersThatAwaitEachOtherFinishAndLoseNoSuccessfulTell) {
     const auto registry = InProcessRegistry::create();
     const std::array runtimes{runtime_for_one_process(), runtime_for_one_process()};
@@ -63,6 +63,62 @@ TEST(InProcessThreads, HandlersThatAwaitEachOtherFinishAndLoseNoSuccessfulTell) 
     while (handled + dropped(0) + dropped(1) < succeeded) std::this_thread::yield();
     EXPECT_EQ(handled.load(), succeeded.load());
     for (Registration& handler : handlers) handler.end_and_wait();
+}
+
+/// A transport without a daemon on a thread of its own, which sends each tell back.
+struct EchoingEnd {
+    struct Echo final : RemoteMessageSink {
+        explicit Echo(EchoingEnd& of) noexcept : end(of) {}
+        void deliver(std::string_view target_path, std::string_view /*manifest*/, const Slice& payload,
+                     std::optional<std::string_view> /*sender_path*/) override {
+            end.sender->send_remote(end.peer, {.target_path = target_path, .payload = payload.bytes()});
+            ++end.echoes;
+            end.echoes.notify_all();
+        }
+        EchoingEnd& end;
+    };
+
+    EchoingEnd(const std::shared_ptr<InProcessRegistry>& registry, std::size_t index)
+        : peer(address_in_one_process(1 - index)) {
+        runtime->start_thread();
+        transport =
+            InProcessClusterTransport::create(registry, *runtime, {address_in_one_process(index), Uid{1}})
+                .value();
+        sender = transport.get();
+        transport->start_with_inbox([](const GossipPdu&) {}, std::make_shared<Echo>(*this)).value();
+    }
+
+    const Address peer;
+    std::atomic<int> echoes{0};
+    InProcessClusterTransport* sender = nullptr; ///< for the sink, also while `transport` is being reset
+    std::unique_ptr<net::Runtime> runtime = runtime_for_one_process();
+    std::unique_ptr<InProcessClusterTransport> transport;
+};
+
+TEST(InProcessThreads, EitherEndMayBeDestroyedFirstWhileTellsFlow) {
+    const std::string payload(100'000, 'x');
+    for (std::size_t round = 0; round < 16; ++round) {
+        const auto registry = InProcessRegistry::create();
+        std::array<EchoingEnd, 2> ends{{{registry, 0}, {registry, 1}}};
+        const Tell tell{.target_path = "/user/a", .payload = payload_of(payload)};
+        for (int i = 0; i < 8; ++i)
+            ASSERT_EQ(ends[0].transport->send_remote(ends[0].peer, tell), TellResult::Queued);
+        ends[0].transport->send_pdu(ends[0].peer, GossipStatus{ends[0].transport->self(), {}, {}, {}, {}});
+        const int awaited = (round & 8U) != 0 ? 0 : 50; // with none, the handshake may still run
+        for (int seen = 0; (seen = ends[0].echoes) < awaited;) ends[0].echoes.wait(seen);
+
+        EchoingEnd& first = ends[round & 1U];
+        if ((round & 2U) != 0) first.runtime.reset();
+        first.transport.reset();
+        const int echoes = first.echoes;
+        if ((round & 4U) != 0) first.runtime.reset();
+        EchoingEnd& last = ends[1 - (round & 1U)];
+        EXPECT_EQ(last.transport->send_remote(last.peer, tell), TellResult::NoRoute);
+        last.transport.reset();
+        last.runtime.reset();
+        EXPECT_EQ(first.echoes, echoes);
+        EXPECT_EQ(registry->size(), 0U);
+    }
 }
 
 TEST(InProcessThreads, AnAdapterTakesPacketsFromOtherThreadsAlsoWhileItsRuntimeEnds) {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// A node's handle on threads that are not the Runtime's.
+#include "transport/node_interface.hpp"
 #include <algorithm>
 #include <array>
 #include <boost/asio/thread_pool.hpp>
@@ -55,6 +56,8 @@ public:
     std::latch begun{1}, may_end{1};
 
 private:
+    detail::TransportMedium medium() const noexcept override { return detail::TransportMedium::Memory; }
+
     const std::unique_ptr<ClusterTransport> below_;
 };
 

@@ -275,25 +275,23 @@ TEST_P(Association, IsForgottenAndMadeAgainBehindATellFromTheLoop) {
     auto options = this->options();
     options.associations_max = 1;
     options.association_idle_timeout = 100ms;
-    transport::TransportControl* control = nullptr;
+    using Access = muster::detail::TransportAccess;
     RecordingHandler handler;
-    handler.on_attach = [&](transport::TransportControl& attached) { control = &attached; };
     const auto a = TcpClusterTransport::listen(*runtime_, options).value();
     a->start(handler, nullptr);
-    ASSERT_TRUE(run_until([&] { return control != nullptr; }));
     const std::array peers{node(), node()};
     const std::array actors{ActorAddress::of(peers[0]->address(), "/user/a").value(),
                             ActorAddress::of(peers[1]->address(), "/user/a").value()};
     for (std::size_t round = 0; round < 3; ++round) {
         const ActorAddress& actor = actors[round % 2];
         const RecordingSink& sink = *peers[round % 2]->sink;
-        const auto tell = [&] { return control->tell_from_loop(actor, {.target_path = actor.path()}); };
+        const auto tell = [&] { return Access::tell_from_loop(*a, actor, {.target_path = actor.path()}); };
         const std::size_t before = sink.count();
         ASSERT_TRUE(run_until([&] { return tell() == TellResult::Queued; })) << round;
         EXPECT_EQ(tell(), TellResult::Queued);
         ASSERT_TRUE(run_until([&] { return sink.count() == before + 2; }));
     }
-    EXPECT_EQ(control->tell_from_loop({}, {}), TellResult::NoRoute);
+    EXPECT_EQ(Access::tell_from_loop(*a, {}, {}), TellResult::NoRoute);
     for (const auto& peer : peers) stop(*peer);
 }
 

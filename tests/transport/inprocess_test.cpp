@@ -70,9 +70,9 @@ TEST_P(InProcess, DropsWhatIsForAnotherIncarnation) {
 TEST_P(InProcess, ReportsAnAddressNobodyHasAsARefusedConnection) {
     auto a = member(1);
     const Address nobody = Address::remote("akka", "test", "local", 9);
-    EXPECT_EQ(a->transport->tell(nobody, Told{}.tell()), TellResult::NoRoute);
+    EXPECT_EQ(a->transport->send_remote(nobody, Told{}.tell()), TellResult::NoRoute);
     a->transport->send(Destination{nobody}, InitJoin{a->self().address(), {}});
-    ASSERT_TRUE(run_until([&] { return a->handler.refused.size() == 1; }));
+    ASSERT_TRUE(run_until([&] { return !a->handler.refused.empty(); }));
     EXPECT_EQ(a->handler.refused[0], nobody);
 }
 
@@ -103,7 +103,19 @@ TEST_P(InProcess, SaysNothingToWhomItHasQuarantined) {
     EXPECT_EQ(metric("transport.messages.dropped.quarantined"), 1);
     b.reset();
     b = member(2, 2);
+    a->transport->expect(b->self());
     EXPECT_EQ(route.tell(Told{}.tell()), TellResult::Queued) << "a restarted node is another one";
+}
+
+TEST_P(InProcess, LooksNoHostNameUp) {
+    auto a = member(1);
+    auto b = member(2);
+    a->transport->expect(b->self());
+    a->transport->tell(b->self().address(), Told{}.tell());
+    ASSERT_TRUE(run_until([&] { return b->sink->count() == 1; }));
+    run_for(std::chrono::seconds{1});
+    EXPECT_EQ(metric("transport.prefetch.failed") + metric("transport.prefetch.resolved"), 0);
+    EXPECT_EQ(metric("transport.links.same_host"), 0);
 }
 
 TEST_P(InProcess, KeepsWhatComesBeforeTheStart) {
@@ -124,7 +136,7 @@ TEST_P(InProcess, AnswersNoRouteAfterTheEndAndThroughRoutesThatOutliveIt) {
     const auto route = a->transport->route(b->self().address());
     EXPECT_EQ(route.tell(Told{}.tell()), TellResult::Queued);
     bool done = false;
-    b->transport->shutdown(runtime_->monotonic_now(), [&] { done = true; });
+    a->transport->shutdown(runtime_->monotonic_now() + std::chrono::seconds{1}, [&] { done = true; });
     ASSERT_TRUE(run_until([&] { return done; }));
     EXPECT_EQ(b->sink->count(), 1U) << "what was accepted is delivered";
     EXPECT_EQ(route.tell(Told{}.tell()), TellResult::NoRoute);

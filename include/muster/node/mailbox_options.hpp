@@ -39,9 +39,8 @@ struct MailboxOptions {
     std::size_t tells_max = 4096;
     std::size_t bytes_max = std::size_t{8} << 20; ///< includes paths, and about 200 bytes per tell
     MailboxOverflow overflow = MailboxOverflow::Backpressure;
-    /// With Backpressure: room beyond bytes_max for senders that cannot be paused at once, which are those of
-    /// transports without sessions or a DeliveryGate. Beyond it their tells are rejected, except that
-    /// async_tell() waits on an InProcessClusterTransport.
+    /// With Backpressure: room beyond bytes_max for senders that cannot be paused at once, such as the nodes
+    /// of atomr-cluster. Beyond it their tells are rejected.
     std::size_t reserve_bytes_max = std::size_t{256} << 20;
     /// If lanes are paused and the executor does not start the mailbox's work for this long (at most twice as
     /// long), it counts as stopped: the lanes resume, and new tells are rejected until it runs again. Time

@@ -94,6 +94,8 @@ public:
 private:
     class Links;
     AtomrTransport(std::shared_ptr<ClusterTransport> inner, std::shared_ptr<Links> links) noexcept;
+    detail::TransportMedium medium() const noexcept override;
+    TellResult tell_from_loop(const ActorAddress& to, const Tell& tell) override;
 
     std::shared_ptr<ClusterTransport> inner_;
     std::shared_ptr<Links> links_;

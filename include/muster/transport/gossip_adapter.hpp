@@ -50,6 +50,7 @@ public:
 private:
     class Impl;
     explicit GossipTransportAdapter(std::shared_ptr<Impl> impl) noexcept;
+    detail::TransportMedium medium() const noexcept override;
 
     const std::shared_ptr<Impl> impl_;
 };

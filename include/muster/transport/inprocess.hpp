@@ -2,95 +2,72 @@
 #pragma once
 /// Transport between nodes of one process, without sockets: for tests, examples and embedded clusters.
 #include <cstddef>
-#include <cstdint>
-#include <map>
 #include <memory>
-#include <muster/transport/transport.hpp>
-#include <mutex>
+#include <muster/transport/hub_transport.hpp>
 
 namespace muster::net {
+class Pipes;
 class Runtime;
-}
+} // namespace muster::net
 
 namespace muster {
-
-class Messaging;
-namespace wire {
-class ShapeDirectory;
-}
-class InProcessClusterTransport;
 
 /// Who is there: nodes of one process by address. Shared by their transports. Thread-safe.
 class InProcessRegistry {
 public:
+    InProcessRegistry();
     static std::shared_ptr<InProcessRegistry> create() { return std::make_shared<InProcessRegistry>(); }
     std::size_t size() const;
     bool contains(const Address& address) const;
 
 private:
     friend class InProcessClusterTransport;
-    struct Node;
-    std::shared_ptr<Node> find(const Address& address) const;
-    /// Also fails the awaited tells of `node` that still wait.
-    void remove(const Node& node);
-    mutable std::mutex mutex_;
-    std::map<Address, std::shared_ptr<Node>> nodes_;
+    const std::shared_ptr<net::Pipes> pipes_;
 };
 
-/// One node of a registry. Messages and tells reach the other node's handler and sink through its
-/// Runtime::post, in order per sending thread, at most once. Heartbeats and the resolver's votes overtake a
-/// backlog of tells. There is no connection, so no LinkEvent; a message to an address where nobody is
-/// registered is a refused connection. Tells to a node in the second round of its leave answer NoRoute.
+/// One node of a registry. It is a TcpClusterTransport whose connections are in memory, with the same
+/// sessions, backpressure and leave. So the Runtimes of both nodes must run, and a first tell waits for a
+/// handshake, which takes some loop iterations. An address where nobody is registered refuses connections.
 ///
-/// tell() never answers Full, and a mailbox drops such tells beyond MailboxOptions::reserve_bytes_max.
-/// tell_when_room() waits there instead, while tells to other recipients go on. It answers Full if the
-/// mailbox handles nothing for 5 s, and after 30 s at the latest. Such tells are not delivered, and for
-/// the next second further ones fail without waiting, so handlers that await each other go on. At most 65 536
-/// tells or 64 MiB wait for one mailbox. Beyond that tell_when_room() answers Full too, and a tell() can
-/// overtake the waiting ones.
-class InProcessClusterTransport final : public ClusterTransport {
+/// It has the defaults of TcpTransportOptions, except that its queue to a node holds queue_bytes_max. It may
+/// send before it has started, and tells for it wait until then, for up to a day. Its peers may have any
+/// address, also without a host or of another system, and may name any sender.
+class InProcessClusterTransport final : public detail::HubTransport {
 public:
-    /// Registers `self`. Errors: Errc::address_in_use when that Address is registered, invalid_argument for
-    /// a null registry.
+    /// Twice the burst that send_remote() accepts, because paths and manifests count too.
+    static constexpr std::size_t queue_bytes_max = std::size_t{512} << 20U;
+
+    /// Registers `self`. Any thread. Errors: Errc::address_in_use when that Address is registered,
+    /// invalid_argument for a null registry, or an address that Address::parse() would not return.
     static result<std::unique_ptr<InProcessClusterTransport>>
     create(std::shared_ptr<InProcessRegistry> registry, net::Runtime& runtime, UniqueAddress self);
-    /// Leaves the registry. Without shutdown(), a tell_when_room() that still waits gets no answer.
+    /// Leaves the registry. Any thread, except that after start() it needs the Runtime's thread, a stopped
+    /// Runtime or a completed shutdown(). Without start(), the accepted tells are still delivered, and the
+    /// inbox and its sink get no further call.
     ~InProcessClusterTransport() override;
 
-    UniqueAddress self() const override;
     void start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> sink) override;
+    /// Any thread.
     void send(const Destination& to, const ClusterMessage& message) noexcept override;
-    TellResult tell(const Address& to, const Tell& tell) override;
-    TellRoute route(const Address& to) override;
-    void tell_when_room(const Address& to, const Tell& tell, UniqueFunction<void(TellResult)> done) override;
-    void quarantine(const UniqueAddress& node, bool harmless) override;
-    void renew_incarnation(Uid uid) override;
+    /// Leaves the registry at once. Any thread.
     void shutdown(Instant deadline, UniqueFunction<void()> done) override;
 
     /// Starts a transport that has no daemon, as `start` does in atomr-cluster. `gossip_inbox` gets what
     /// peers pass to send_pdu(), a GossipMerge as a GossipStatus, and `sink` gets the tells. Both are called
     /// on the Runtime's thread, and what they throw is logged. Other membership messages are counted and
-    /// dropped. While the Runtime runs, destroy the transport only on that thread, or after shutdown() has
-    /// completed. Any thread. Errors: invalid_argument for an empty inbox, or if the transport has started.
+    /// dropped. Any thread. Errors: invalid_argument for an empty inbox, or if the transport has started.
     result<void> start_with_inbox(UniqueFunction<void(GossipPdu)> gossip_inbox,
                                   std::shared_ptr<RemoteMessageSink> sink);
-    /// The name of tell() in atomr-cluster.
-    TellResult send_remote(const Address& to, const Tell& message) { return tell(to, message); }
+    /// atomr-cluster's tell, whose callers expect no backpressure. It accepts a burst of 256 MiB, also for a
+    /// recipient whose mailbox is full, and answers Full only beyond queue_bytes_max. It answers NoRoute if
+    /// `to` is not registered. Any thread.
+    TellResult send_remote(const Address& to, const Tell& message);
 
 private:
-    friend class Messaging;
-    /// Those of its node, which may send before start().
-    void use_shapes(std::shared_ptr<wire::ShapeDirectory> shapes);
+    class Inbox;
+    InProcessClusterTransport(std::shared_ptr<Impl> impl, std::shared_ptr<Inbox> inbox) noexcept;
 
-    class Route;
-    struct Inbox;
-    InProcessClusterTransport(std::shared_ptr<InProcessRegistry> registry, net::Runtime& runtime,
-                              std::shared_ptr<InProcessRegistry::Node> node);
-
-    const std::shared_ptr<InProcessRegistry> registry_;
-    net::Runtime& runtime_;
-    const std::shared_ptr<InProcessRegistry::Node> node_;
-    const std::shared_ptr<Inbox> inbox_; ///< shared, because the transport can be copied
+    const std::shared_ptr<Inbox> inbox_;
 };
 
 } // namespace muster

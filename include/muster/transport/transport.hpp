@@ -31,6 +31,8 @@ class ActorLife; // node/actor_life.hpp
 namespace detail {
 struct Backlog;
 struct RouteAccess;
+struct TransportAccess;
+enum class TransportMedium : std::uint8_t;
 } // namespace detail
 
 /// Sends membership messages: best effort, never blocks, never throws. Used on the Runtime's thread.
@@ -164,7 +166,7 @@ public:
     /// The callback runs on the Runtime's thread, never inside this call, and must not throw. Called on a
     /// worker, it calls back there. It never runs if that loop is destroyed first, nor after an error.
     /// Errors: limit_reached (room_waiters_max), closed (this node has stopped, or the route is empty),
-    /// invalid_argument (no callback), not_supported (an application's transport without this function).
+    /// invalid_argument (no callback), not_supported (a GossipTransportAdapter).
     result<void> when_room(const Tell& refused, UniqueFunction<void()> callback) const;
     /// A new Teller, never null. Each thread needs its own.
     std::unique_ptr<Teller> teller() const;
@@ -269,7 +271,8 @@ public:
     virtual void on_quarantined_seen(const UniqueAddress& peer) { static_cast<void>(peer); }
 };
 
-/// A transport a whole node runs on.
+/// A transport a whole node runs on. Programs cannot derive from it: for a transport of your own, derive from
+/// GossipTransport and use a GossipTransportAdapter.
 class ClusterTransport : public GossipTransport {
 public:
     /// This node. The uid changes only through renew_incarnation().
@@ -319,6 +322,15 @@ public:
     /// Waits until peers have confirmed the accepted tells, says Goodbye{stopping} and closes everything.
     /// Calls `done` once, at `deadline` at the latest.
     virtual void shutdown(Instant deadline, UniqueFunction<void()> done) = 0;
+
+private:
+    friend struct detail::TransportAccess;
+    virtual detail::TransportMedium medium() const noexcept = 0;
+    /// As tell_actor(), for a tell without priority on the Runtime's thread. It needs fewer atomic
+    /// operations.
+    virtual TellResult tell_from_loop(const ActorAddress& to, const Tell& tell) {
+        return tell_actor(to, tell);
+    }
 };
 
 } // namespace muster

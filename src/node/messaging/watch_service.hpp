@@ -59,7 +59,6 @@ private:
     void notify(std::shared_ptr<ActorWatch> watch, ActorFate fate);
     std::optional<std::uint64_t> watched_handler(std::string_view path);
     std::uint64_t id_of(ActorLife& life);
-    bool must_hold_notice(const UniqueAddress& to, const WatchMessage& notice) const;
     bool send_watch_message(const UniqueAddress& to, const WatchMessage& message);
     void tend_actor_watches();
     void tell_watchers(std::vector<Watches::Told> told);

@@ -211,15 +211,6 @@ net::Task<void> Departure::second_round() {
         auto senders = waiter_.work_off(std::make_shared<LastSenders>(*transport_control_), rounds_end());
         const bool have_arrived = co_await std::move(senders);
         if (!have_arrived) unfinished_senders_ = std::make_shared<std::atomic<std::size_t>>(0);
-    } else if (in_process_ != nullptr) {
-        in_process_->close_intake();
-        const auto awaited_until = [this](Instant /*now*/) {
-            return in_process_->has_delivered_last_tells() ? detail::LeaveBacklog::finished
-                                                           : detail::LeaveBacklog::as_long_as_possible;
-        };
-        auto senders = waiter_.work_off(detail::backlog_of("the last tells of other nodes", awaited_until),
-                                        rounds_end());
-        static_cast<void>(co_await std::move(senders)); // the transport delivers the rest when it closes
     }
     auto arrivals = work_off_arrivals(rounds_end());
     static_cast<void>(co_await std::move(arrivals));
@@ -257,7 +248,6 @@ net::Task<void> Departure::drain() {
 
     port_.refuses_own_tells = true;
     if (transport_control_ != nullptr) transport_control_->refuse_tells_to(core_.self());
-    if (in_process_ != nullptr) in_process_->refuse_own_tells();
     const End last_calls_end = [this, began, drain_end,
                                 least = runtime_.monotonic_now() + LeaveBudget::last_work_time](Instant) {
         return std::min(std::max(drain_end(began), least), budget_->last_work_end(began));

@@ -36,7 +36,6 @@ public:
               ClusterCore& core, const Messaging& messaging, Listener listener);
 
     void attach(transport::TransportControl& control) noexcept { transport_control_ = &control; }
-    void attach(transport::InProcessIntake& intake) noexcept { in_process_ = &intake; }
     void add_task(ShutdownPhase phase, std::string name, ShutdownTask task) {
         shutdown_->add_task(phase, std::move(name), std::move(task));
     }
@@ -134,7 +133,6 @@ private:
     Delivery::Port& port_;
     const Listener listener_;
     transport::TransportControl* transport_control_ = nullptr; ///< null if the transport has none
-    transport::InProcessIntake* in_process_ = nullptr;         ///< likewise
     const std::shared_ptr<GracefulLeave> membership_;
     const std::shared_ptr<ShutdownRunner> shutdown_;
     LeaveWaiter waiter_;

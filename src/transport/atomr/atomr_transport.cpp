@@ -4,6 +4,7 @@
 #include "inbound.hpp"
 #include "net/waiter.hpp"
 #include "outbound.hpp"
+#include "transport/node_interface.hpp"
 #include "transport/open_port.hpp"
 #include <algorithm>
 #include <boost/asio/co_spawn.hpp>
@@ -142,6 +143,15 @@ TellResult AtomrTransport::tell(const Address& to, const Tell& tell) {
 TellResult AtomrTransport::tell_actor(const ActorAddress& to, const Tell& tell) {
     const auto* const peer = links_->find(to.node());
     return peer ? peer->queue()->tell(tell) : inner_->tell_actor(to, tell);
+}
+
+TellResult AtomrTransport::tell_from_loop(const ActorAddress& to, const Tell& tell) {
+    const auto* const peer = links_->find(to.node());
+    return peer ? peer->queue()->tell(tell) : detail::TransportAccess::tell_from_loop(*inner_, to, tell);
+}
+
+detail::TransportMedium AtomrTransport::medium() const noexcept {
+    return detail::TransportAccess::medium(*inner_);
 }
 
 TellRoute AtomrTransport::route(const Address& to) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "send_queue.hpp"
 
+#include "base/first_attempt.hpp"
 #include <muster/wire/frame.hpp>
 #include <vector>
 
@@ -100,7 +101,9 @@ TellResult SendQueue::counted(TellResult result) const {
     const Counters& counters = context_->counters;
     switch (result) {
     case TellResult::Queued: break;
-    case TellResult::Full: counters.refused_full.add(); break;
+    case TellResult::Full:
+        if (!FirstAttempt::is_running()) counters.refused_full.add();
+        break;
     case TellResult::NoRoute: counters.refused_no_route.add(); break;
     case TellResult::TooLarge: counters.refused_too_large.add(); break;
     case TellResult::Unreachable: counters.refused_unreachable.add(); break;

@@ -110,6 +110,7 @@ Context::Context(net::Runtime& r, TcpTransportOptions o, std::unique_ptr<Guard> 
       turns(r, counters), interner(LoopInterner::of(r.executor())), random(seeded(r)) {}
 
 bool Context::can_be_peer(const Address& address) const noexcept {
+    if (pipes) return true;
     return can_be_dialled(address) && address.protocol == options.protocol &&
            address.system == options.cluster_name;
 }

@@ -6,6 +6,7 @@
 #include "good_endpoints.hpp"
 #include "guard.hpp"
 #include "lifeline.hpp"
+#include "net/pipe.hpp"
 #include "net/turn_queue.hpp"
 #include "node_budgets.hpp"
 #include "own_identity.hpp"
@@ -188,6 +189,8 @@ struct Context : std::enable_shared_from_this<Context> {
     /// At most one for each association, which owns it. The sweep erases those that have expired.
     std::map<Address, std::weak_ptr<SessionAccount>> accounts;
     SplitMix64 random; ///< for jitter
+    /// Null: peers are reached through the Runtime's sockets. Set before any use, and read by any thread.
+    std::shared_ptr<net::Pipes> pipes;
     std::shared_ptr<RemoteMessageSink> sink;
     std::size_t message_bytes = 0;            ///< of the frame that a link is decoding
     std::size_t tells_detoured = 0;           ///< in the sink's present call

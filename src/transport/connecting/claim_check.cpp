@@ -37,7 +37,7 @@ void ClaimCheck::settle(const UniqueAddress& claimed, Done done) {
 }
 
 bool ClaimCheck::can_be_asked(const Address& address) const {
-    return can_be_dialled(address) && address != context_.identity.address();
+    return (context_.pipes || can_be_dialled(address)) && address != context_.identity.address();
 }
 
 void ClaimCheck::prove(const UniqueAddress& node) {

@@ -24,6 +24,7 @@ enum class FallbackWait : std::uint8_t { Brief, UntilDeadline };
 
 /// Tries the addresses of a host: the last good one, its family or else this node's, and then the rest
 /// (protocol.md §16). Skips `tried`, unless no other address is left. Reports a delayed lookup to the node.
+/// With Context::pipes it opens a pipe, and looks no name up.
 net::Task<ConnectOutcome> connect_to(Context& context, Address address, net::ConnectOptions options,
                                      net::NamedBy by, std::vector<net::Endpoint> tried = {},
                                      FallbackWait wait = FallbackWait::Brief);

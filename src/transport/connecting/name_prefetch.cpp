@@ -11,7 +11,7 @@ NamePrefetch::NamePrefetch(Context& context)
 
 void NamePrefetch::add(const UniqueAddress& member) {
     const Address& address = member.address();
-    if (!address.host || net::Endpoint::parse(*address.host, 0)) return;
+    if (context_.pipes || !address.host || net::Endpoint::parse(*address.host, 0)) return;
     if (lookups_.stopping() || address == context_.identity.address()) return;
     if (const auto known = added_.find(address); known != added_.end() && known->second == member.uid())
         return;

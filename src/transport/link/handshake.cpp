@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "handshake.hpp"
 
+#include "base/setting_limits.hpp"
 #include "wire/old_release.hpp"
 #include <fmt/format.h>
 #include <utility>
@@ -29,6 +30,13 @@ bool is_a(wire::FrameKind kind, const Slice& body) noexcept {
 } // namespace
 
 bool can_be_dialled(const Address& address) noexcept { return address.host && address.port.value_or(0) != 0; }
+
+bool peers_can_read(const Address& address) {
+    const std::string text = address.to_string();
+    if (!is_label(text)) return false;
+    const auto read = Address::parse(text);
+    return read && *read == address;
+}
 
 wire::Hello make_hello(const Identity& mine, const Address& to) {
     wire::Hello hello;
@@ -79,7 +87,7 @@ wire::HelloReply answer_hello(const Identity& mine, const wire::Hello& hello, bo
                       fmt::format("this node is {}, not {}: dial the advertised address",
                                   mine.self.address().to_string(), hello.to.to_string()));
     // A claim to an address is settled by dialling it.
-    if (!can_be_dialled(hello.from.address()))
+    if (!mine.is_in_memory && !can_be_dialled(hello.from.address()))
         return refuse(mine, RefusalReason::WrongAddress,
                       fmt::format("{} has no host and port: advertise an address that peers can connect to",
                                   hello.from.address().to_string()));

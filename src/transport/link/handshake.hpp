@@ -18,10 +18,15 @@ struct Identity {
     std::string cluster_name;
     UniqueAddress self;
     wire::Offer offer;
+    /// Its peers are in this process, and so can be reached at any address and are trusted.
+    bool is_in_memory = false;
 };
 
 /// Whether a connection can be opened to `address`: it has a host and a port.
 bool can_be_dialled(const Address& address) noexcept;
+/// Whether peers can read a node's address in a frame. Otherwise they give no answer, and the node would wait
+/// for ever.
+bool peers_can_read(const Address& address);
 
 wire::Hello make_hello(const Identity& mine, const Address& to);
 

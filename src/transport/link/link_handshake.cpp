@@ -96,7 +96,7 @@ void Link::distrust(const Error& why, LinkActions& out) {
 
 void Link::agree(const wire::Agreement& agreement) {
     about_.agreement = agreement;
-    origin_ = {about_.peer, remote_, agreement, peer_is_newer_};
+    origin_ = {about_.peer, remote_, agreement, peer_is_newer_, node_.identity().is_in_memory};
 }
 
 /// Whether the connection that this node opened to the peer stays, and not this one.

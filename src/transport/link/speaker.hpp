@@ -26,12 +26,14 @@ public:
             return true;
         return allow_other_spelling(path);
     }
+    void allow_all() noexcept { allows_all_ = true; }
 
 private:
     bool allow_other_spelling(std::string_view path) const;
 
     Address peer_;
     std::string prefix_;
+    bool allows_all_ = false;
 };
 
 } // namespace muster::transport

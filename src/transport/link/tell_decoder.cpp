@@ -65,6 +65,7 @@ void TellDecoder::begin(TellOrigin origin) {
     const wire::Agreement& agreement = origin_.agreement;
     reader_.begin(origin_.peer, agreement.meets(all_needs),
                   agreement.meets({.features = wire::feature_traces}));
+    if (origin_.may_name_any_sender) reader_.admit_any_sender();
 }
 
 TellDecoder::Outcome TellDecoder::frame(const FrameReader::Frame& frame, bool acquainted, Instant now,

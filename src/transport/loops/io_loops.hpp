@@ -68,9 +68,6 @@ public:
     }
     std::optional<Errc> shortage() override { return home_.shortage(); }
     std::shared_ptr<wire::ExcessBudget> excess_budget() const override { return home_.budgets->excess; }
-    TellResult tell_from_loop(const ActorAddress& to, const Tell& tell) override {
-        return or_no_route(this->tell(to, tell), home_.counters);
-    }
     void set_own_side(const OwnSide& side) override { home_.budgets->side.set(side); }
     std::span<net::Runtime* const> loops() const noexcept override { return runtimes_; }
     bool owes_reply(std::size_t loop) const override { return probes_.at(loop).is_pending(); }

@@ -15,7 +15,6 @@ struct PeerTraffic {
     std::uint64_t received_bytes = 0;
     std::size_t waiting_messages = 0; ///< of the membership
     std::size_t waiting_bytes = 0;    ///< of tells that were accepted
-    bool has_large_tells = false;     ///< some wait to be sent in fragments, which later tells may overtake
 };
 
 struct PeerHealth {
