@@ -9,7 +9,6 @@
 namespace muster::test {
 namespace {
 
-using metadata::Message;
 using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
@@ -46,11 +45,6 @@ protected:
     }
     std::int64_t metric(std::size_t node, std::string_view name) {
         return world[node].runtime->metrics().value(name);
-    }
-    void send(std::size_t from, std::size_t to, const std::string& bytes) {
-        const Tell tell{
-            .target_path = "/temp/ask/0", .manifest = metadata::manifest, .payload = payload_of(bytes)};
-        ASSERT_EQ(world[from].daemon().tell(world[to].address(), tell), TellResult::Queued);
     }
 
     std::deque<Heard> listeners;
@@ -216,25 +210,6 @@ TEST_F(MetadataOfMembers, RefusesBadKeysValuesAndSizesAndChangesNothing) {
     EXPECT_THAT(config.validate().error().message(), HasSubstr("setting metadata"));
 }
 
-TEST_F(MetadataOfMembers, IgnoresMalformedMessagesAndNonMembers) {
-    auto config = world.config(3);
-    config.daemon.cluster.seed_nodes.clear();
-    world.start(3, config);
-    const auto update = [&](std::size_t node, const MemberMetadata& pairs) {
-        return Message{Message::Kind::Update, world[node].unique_address().uid(), 9, pairs}.encode();
-    };
-    const std::int64_t ignored = metric(1, "node.metadata.messages.ignored");
-    send(0, 1, "junk");
-    send(0, 1, update(0, {{"k", std::string(metadata_bytes_max, 'x')}}));
-    send(0, 1, update(2, {{"k", "of another incarnation"}}));
-    send(3, 1, update(3, {{"k", "of a non-member"}}));
-    world.network.run_for(1s);
-    EXPECT_EQ(metric(1, "node.metadata.messages.malformed"), 2);
-    EXPECT_EQ(metric(1, "node.metadata.messages.ignored") - ignored, 2);
-    EXPECT_TRUE(knows(1, 0, zone_a));
-    EXPECT_TRUE(knows(1, 3, {}));
-}
-
 TEST_F(MetadataOfMembers, CannotBeSetOnceTheNodeHasStopped) {
     world[0].daemon().leave();
     ASSERT_TRUE(world.run_until([&] { return world[0].stopped.has_value(); }));
@@ -282,7 +257,7 @@ protected:
     std::vector<Registration> observers;
 };
 
-TEST_F(MetadataInALargerCluster, AnUpdateByEachMemberOpensNoConnectionAndIsNoTell) {
+TEST_F(MetadataInALargerCluster, AnUpdateByEachMemberOpensNoConnection) {
     start();
     const std::int64_t handshakes = total("transport.handshakes.done");
     for (std::size_t node = 0; node < size; ++node) update(node, 1);
@@ -290,7 +265,6 @@ TEST_F(MetadataInALargerCluster, AnUpdateByEachMemberOpensNoConnectionAndIsNoTel
     for (std::size_t node = 0; node < size; ++node) EXPECT_THAT(lacking(node, 1), IsEmpty()) << node;
     // A gossip round of the membership may dial meanwhile.
     EXPECT_LE(total("transport.handshakes.done") - handshakes, 4);
-    EXPECT_EQ(total("node.metadata.messages.direct"), 0);
 }
 
 TEST_F(MetadataInALargerCluster, BurstsOfUpdatesArriveUnmerged) {

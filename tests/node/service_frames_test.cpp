@@ -93,26 +93,19 @@ TEST_F(ServiceFrames, AMalformedShortageNoticeIsCountedAndTheConnectionStays) {
     EXPECT_TRUE(is_connected());
 }
 
-/// So does a member with a transport of the application.
-TEST(MemberWithoutServiceFrames, ExchangesMetadataAndGrantsAsTells) {
+/// So does every member while it has no open link.
+TEST(MemberWithoutServiceFrames, ExchangesGrantsAsTells) {
     const sim::WorldOptions options{.nodes = 1, .check = false};
     sim::World world{options};
     world.start_all();
     ASSERT_TRUE(world.run_until_agreed(60s));
-    LimitedPeer peer{world, options.config, wire::feature_metadata_gossip | wire::feature_lease_grants};
+    LimitedPeer peer{world, options.config, wire::feature_lease_grants};
     ClusterDaemonHandle& member = world[0].daemon();
 
-    const MemberMetadata of_member{{"n", "1"}};
-    const MemberMetadata of_peer{{"n", "2"}};
-    ASSERT_TRUE(member.set_metadata(of_member));
-    ASSERT_TRUE(peer.node.set_metadata(of_peer));
     const OwnershipLease lease_of_member{member};
     const OwnershipLease lease_of_peer{peer.node};
     world.run_for(10s);
 
-    EXPECT_EQ(peer.node.metadata_of(member.unique_address()), of_member);
-    EXPECT_EQ(member.metadata_of(peer.node.unique_address()), of_peer);
-    EXPECT_GT(world[0].runtime->metrics().value("node.metadata.messages.direct"), 0);
     EXPECT_TRUE(lease_of_member.is_valid());
     EXPECT_TRUE(lease_of_peer.is_valid());
 }

@@ -129,10 +129,7 @@ private:
     bool is_unreachable(const Member& member) const {
         return std::ranges::binary_search(unreachable_, member.unique_address());
     }
-    bool is_in_tree(const Member& member) const {
-        return is_staying(member) && !is_unreachable(member) &&
-               !std::ranges::binary_search(input_.direct, member.unique_address());
-    }
+    bool is_in_tree(const Member& member) const { return is_staying(member) && !is_unreachable(member); }
     bool is_link_up(const Member& a, const Member& b) const {
         return records_.is_reachable(a.unique_address(), b.unique_address()) &&
                records_.is_reachable(b.unique_address(), a.unique_address());

@@ -14,7 +14,6 @@ struct TreeInput {
     const UniqueAddress& self;
     const Gossip& gossip;
     const FailureDetectorSettings& detector;
-    std::span<const UniqueAddress> direct;    ///< the members that do not gossip; sorted
     std::span<const UniqueAddress> monitored; ///< by self
 };
 

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/metadata/frame.hpp"
-#include "node/metadata/message.hpp"
 #include "node/metadata/pairs.hpp"
 #include "node/metadata/table.hpp"
 #include <gtest/gtest.h>
@@ -122,7 +121,6 @@ TEST(MetadataFrame, RefusesWhatNoNodeWrites) {
         EXPECT_FALSE(is_decoded(record::Change{stamp, pairs})) << pairs;
     EXPECT_FALSE(is_decoded(record::Change{stamp, "a=" + std::string(pairs_bytes_max, 'x') + "\n"}));
     EXPECT_FALSE(is_decoded(record::Change{{stamp.owner, 0}, "a=1\n"}));
-    EXPECT_FALSE(is_decoded(record::Snapshot{{stamp.owner, version_direct}, "a=1\n"}));
     EXPECT_FALSE(is_decoded(record::Digest{.stamps = {stamp, stamp}}));
     EXPECT_FALSE(is_decoded(record::Digest{.first = OwnerId{6}, .stamps = {stamp}}));
 
@@ -135,7 +133,7 @@ TEST(MetadataFrame, RefusesWhatNoNodeWrites) {
 
 TEST(MetadataFrame, HoldsTheLargestRecords) {
     const std::size_t room = Frame::bytes_max - Frame::header_bytes_max;
-    const Stamp widest{owner_id_max, version_direct};
+    const Stamp widest{owner_id_max, std::numeric_limits<Version>::max()};
     EXPECT_LE(encoded_bytes(record::Change{widest, std::string(pairs_bytes_max, 'x')}), room);
     EXPECT_LE(encoded_bytes(record::Digest{owner_id_max, owner_id_max, true, {Frame::stamps_max, widest}}),
               room);
@@ -241,19 +239,6 @@ TEST(MetadataHistory, HasTheLatestChangesWithinItsLimits) {
         EXPECT_EQ(history.first_of_last(1, now), "");
         history.forget_old(now);
         EXPECT_EQ(history.size() + history.bytes(), 0U);
-    }
-}
-
-TEST(MetadataMessage, DecodesOnlyWhatItWouldEncode) {
-    const Message good{Message::Kind::Update, Uid{-7}, 3, {{"a", "x=y"}, {"b/c", "ü, <i>"}}};
-    ASSERT_EQ(Message::decode(good.encode()), good);
-    sim::Random random{1};
-    for (int round = 0; round < 5000; ++round) {
-        std::string bytes = good.encode();
-        bytes[random.below(bytes.size())] = static_cast<char>(random.below(256));
-        if (random.below(2) == 0) bytes.resize(random.below(bytes.size()));
-        const auto decoded = Message::decode(bytes);
-        ASSERT_TRUE(!decoded || (decoded->encode() == bytes && check(decoded->metadata)));
     }
 }
 

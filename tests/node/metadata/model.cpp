@@ -15,7 +15,6 @@ std::size_t MetadataModel::add(const Traits& traits) {
                                 Uid{static_cast<std::int64_t>(random.next())}};
     index_[address] = index;
     nodes.push_back({address, traits, std::make_unique<metadata::Protocol>(detector_)});
-    if (!traits.is_direct) nodes.back().protocol->enable_gossip();
     return index;
 }
 
@@ -79,15 +78,12 @@ void MetadataModel::show(std::size_t index, const GossipPtr& gossip, std::uint64
 }
 
 std::vector<std::size_t> MetadataModel::tree_neighbours(std::size_t index) const {
-    std::vector<UniqueAddress> direct;
-    for (const auto& [address, other] : index_)
-        if (nodes[other].traits.is_direct) direct.push_back(address);
     const Node& node = nodes[index];
     const std::vector<UniqueAddress> monitored = monitored_by(node);
 
     std::vector<std::size_t> neighbours;
     for (const UniqueAddress& neighbour :
-         metadata::place_in_tree({node.address, *node.view, detector_, direct, monitored}).neighbours)
+         metadata::place_in_tree({node.address, *node.view, detector_, monitored}).neighbours)
         neighbours.push_back(index_.at(neighbour));
     return neighbours;
 }
@@ -114,14 +110,6 @@ void MetadataModel::flush(std::size_t index) {
     Node& node = nodes[index];
     const metadata::Protocol::Output out = node.protocol->take_output(now);
     for (const auto& [to, frame] : out.frames) send_frame(index, index_.at(to), frame);
-    for (const auto& [address, message] : out.tells) {
-        const std::size_t to = index_.at(address);
-        EXPECT_TRUE(node.traits.is_direct || nodes[to].traits.is_direct) << "a tell between new members";
-        ++traffic.tells;
-        transmit(index, to, 0, [=, this, bytes = message.encode()] {
-            nodes[to].protocol->on_tell(nodes[index].address, metadata::Message::decode(bytes).value());
-        });
-    }
 
     for (const auto& [member, state] : out.changes.all()) check(index, {member, metadata::to_map(state)});
     node.merged += out.counts.entries_merged;
@@ -136,17 +124,8 @@ void MetadataModel::flush(std::size_t index) {
 }
 
 void MetadataModel::send_frame(std::size_t from, std::size_t to, const metadata::EncodedFrame& bytes) {
-    ASSERT_FALSE(nodes[from].traits.is_direct);
     if (!nodes[from].monitored.contains(to) && !nodes[to].monitored.contains(from))
         traffic.unmonitored_links.insert(std::minmax(from, to));
-    if (nodes[to].traits.is_direct) {
-        // The transport drops it after the handshake, and says why.
-        return at(now + 4 * network.delay, [=, this] {
-            if (!nodes[from].is_running || !nodes[to].is_running || cuts.contains({from, to})) return;
-            nodes[from].protocol->on_link(nodes[to].address, false);
-            flush(from);
-        });
-    }
 
     ++traffic.frames;
     traffic.bytes += bytes.size() + 5;

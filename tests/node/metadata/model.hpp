@@ -14,7 +14,6 @@ namespace muster::test {
 class MetadataModel {
 public:
     struct Traits {
-        bool is_direct = false; ///< its transport has no frame for metadata
         bool is_voting = true;
         std::string data_center = "default";
     };
@@ -46,8 +45,7 @@ public:
     };
     struct Traffic {
         std::uint64_t frames = 0;
-        std::uint64_t bytes = 0; ///< of frames, with length and number
-        std::uint64_t tells = 0;
+        std::uint64_t bytes = 0;   ///< of frames, with length and number
         std::uint64_t digests = 0; ///< that have arrived; one in several parts counts once
         std::set<std::pair<std::size_t, std::size_t>> unmonitored_links; ///< that have carried a frame
         Duration queueing_max{};                                         ///< on a link with a limit

@@ -20,7 +20,7 @@ void settle(MetadataModel& model) {
     for (std::size_t node = 0; node < model.nodes.size(); ++node) model.update(node);
     ASSERT_TRUE(converges(model, 5s));
     ASSERT_TRUE(model.run_until([&] { return model.is_quiet(); }, 120s));
-    model.traffic.frames = model.traffic.bytes = model.traffic.tells = 0;
+    model.traffic.frames = model.traffic.bytes = 0;
 }
 
 /// Not the root.
@@ -79,11 +79,12 @@ TEST(MetadataTree, IsThatOfThePreviousRelease) {
     std::uint64_t hash = 0;
     for (const std::size_t size : {2U, 3U, 12U, 16U, 80U}) {
         MetadataModel model{size};
-        for (std::size_t i = 0; i < size; ++i) model.add({.is_direct = i % 7 == 6, .is_voting = i % 5 != 4});
+        for (std::size_t i = 0; i < size; ++i) model.add({.is_voting = i % 5 != 4});
+        for (std::size_t i = 6; i < size; i += 7) model.nodes[i].status = MemberStatus::Exiting;
         if (size > 12) model.accuse(1, 2);
         model.publish();
         for (std::size_t node = 0; node < size; ++node) {
-            if (node == 2 || model.nodes[node].traits.is_direct) continue; // outside the tree
+            if (node == 2 || node % 7 == 6) continue; // outside the tree
             for (const std::size_t other : model.tree_neighbours(node))
                 hash = hash * 31 + node * size + other;
         }
@@ -109,10 +110,9 @@ TEST(MetadataTree, ALostDataCenterSeparatesNoOthers) {
 TEST(MetadataGossip, IsSilentWhileNobodyHasMetadata) {
     MetadataModel model{1};
     model.add_many(20);
-    model.add({.is_direct = true});
     model.publish();
     EXPECT_TRUE(model.is_quiet());
-    EXPECT_EQ(model.traffic.frames + model.traffic.tells, 0U);
+    EXPECT_EQ(model.traffic.frames, 0U);
 }
 
 TEST(MetadataGossip, SendsALoneUpdateAtOnceInOneFramePerMember) {
@@ -335,7 +335,7 @@ TEST(MetadataGossip, ResendsAsSoonAsAConnectionIsBack) {
     model.cuts = {{1, 0}};
     model.update(1);
     model.cuts = {};
-    model.nodes[1].protocol->on_link(model.nodes[0].address, true);
+    model.nodes[1].protocol->on_link(model.nodes[0].address);
     model.publish();
     EXPECT_TRUE(converges(model, 50ms));
 }
@@ -443,51 +443,13 @@ TEST(MetadataGossip, KeepsItsInvariantsAndItsOwnEntryWhateverAMemberSends) {
     }
 }
 
-// --- direct members
-
-TEST(MetadataGossip, ServesDirectMembersAndNeedsNoneAsAForwarder) {
-    for (const std::size_t new_every : {1U, 2U, 10U}) {
-        MetadataModel model{new_every};
-        for (std::size_t i = 0; i < 40; ++i) model.add({.is_direct = i == 0 || i % new_every != 0});
-        settle(model);
-        model.update(30);
-        EXPECT_TRUE(converges(model, 10ms)) << new_every;
-        const auto direct = std::ranges::count(model.nodes, true, [](auto& n) { return n.traits.is_direct; });
-        model.run_for(10ms);
-        EXPECT_EQ(model.traffic.tells, 2U * static_cast<std::size_t>(direct));
-    }
-}
-
-TEST(MetadataGossip, FindsManyDirectMembersInFewRoundTrips) {
-    MetadataModel model{1};
-    model.network.delay = 25ms;
-    for (std::size_t i = 0; i < 100; ++i) model.add({.is_direct = i != 99});
-    model.publish();
-    model.update(99);
-    EXPECT_TRUE(converges(model, 1s));
-}
-
-TEST(MetadataGossip, BacksOffFromADirectMemberThatNeverAcknowledges) {
-    MetadataModel model{1};
-    for (int i = 0; i < 3; ++i) model.add({.is_direct = true});
-    model.nodes[1].is_running = model.nodes[2].is_running = false;
-    model.accuse(0, 2);
-    model.publish();
-    for (int i = 0; i < 1000; ++i) {
-        model.update(0);
-        model.run_for(100ms);
-    }
-    EXPECT_EQ(model.traffic.tells, 15U);
-}
-
 // --- leaving
 
 TEST(MetadataGossip, DeliversTheLastUpdateBeforeAnExit) {
     for (std::uint64_t seed = 0; seed < 12; ++seed) {
         SCOPED_TRACE(seed);
         MetadataModel model{seed};
-        for (std::size_t i = 0; i < 30; ++i)
-            model.add({.is_direct = seed % 3 == 0 && i % 4 == 1, .data_center = i % 5 == 4 ? "b" : "a"});
+        for (std::size_t i = 0; i < 30; ++i) model.add({.data_center = i % 5 == 4 ? "b" : "a"});
         settle(model);
         model.network.view_delay_max = 1ms * (seed % 4);
         std::vector<std::size_t> leavers(seed % 2 == 0 ? 1 : 12);
@@ -539,9 +501,7 @@ TEST(MetadataGossip, DelaysAnExitOnlyForARecentUpdateAndNotForEver) {
 
 class MetadataChaos {
 public:
-    explicit MetadataChaos(std::uint64_t seed)
-        : model(seed), direct_permille_(seed % 2 == 0 ? 0 : model.random.below(900)),
-          data_centers_(1 + model.random.below(3)) {
+    explicit MetadataChaos(std::uint64_t seed) : model(seed), data_centers_(1 + model.random.below(3)) {
         model.network = {.delay = 1ms * random_.between(1, 40),
                          .jitter = 1ms * random_.between(0, 300),
                          .lost_permille = random_.below(400),
@@ -573,9 +533,8 @@ public:
 
 private:
     void join() {
-        const bool is_direct = random_.chance(direct_permille_, 1000);
         const bool is_voting = random_.chance(4, 5);
-        model.add({is_direct, is_voting, std::to_string(random_.below(data_centers_))});
+        model.add({is_voting, std::to_string(random_.below(data_centers_))});
     }
 
     void disturb(std::size_t index) {
@@ -603,11 +562,10 @@ private:
     }
 
     sim::Random& random_ = model.random;
-    const std::uint64_t direct_permille_;
     const std::uint64_t data_centers_;
 };
 
-TEST(MetadataGossip, ConvergesDespiteLossReorderingPartitionsChurnAndDirectMembers) {
+TEST(MetadataGossip, ConvergesDespiteLossReorderingPartitionsAndChurn) {
     for (std::uint64_t seed = 0; seed < 20 && !HasFailure(); ++seed) {
         SCOPED_TRACE(seed);
         MetadataChaos chaos{seed};
