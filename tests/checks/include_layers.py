@@ -159,9 +159,9 @@ def layer_of(path):
                 'topics.hpp': 'topics', 'topic_subscription.hpp': 'topics', 'next_of.hpp': 'topics',
                 'entity_store.hpp': 'entity_store', 'memory_entity_store.hpp': 'entity_store'}.get(rest[1], 'sharding')
     if parts[:2] == ('src', 'transport'):
-        # Its interfaces to the node.
+        # Its interfaces to the node, and the waiting room, which the node uses too.
         if rest[1] in ('flush_report.hpp', 'node_interface.hpp', 'loop_receiver.hpp',
-                       'route_queues.hpp', 'open_port.hpp'):
+                       'route_queues.hpp', 'open_port.hpp', 'flow.hpp', 'waiting_room.hpp'):
             return 'transport'
         return 'transport/wiring' if len(rest) == 2 or rest[1] == 'loops' else f'transport/{rest[1]}'
     if parts[:2] == ('src', 'node'):

@@ -33,7 +33,7 @@ link_tests = executable('muster-link-tests',
         'link/limits_test.cpp', 'link/link_properties_test.cpp', 'link/link_world.cpp', 'link/link_world_faults.cpp',
         'link/pair_test.cpp', 'link/parts_test.cpp', 'link/quarantine_list_test.cpp', 'link/same_host_test.cpp', 'link/speaker_test.cpp', 'link/vouching_test.cpp',
         'session/session_values_test.cpp', 'session/flight_window_test.cpp', 'express_queue_test.cpp',
-        'waiting_tickets_test.cpp'),
+        'waiting_tickets_test.cpp', 'waiting_room_test.cpp'),
   include_directories: include_directories('../../src/transport'),
   objects: transport_objects, cpp_args: test_args, override_options: test_units,
   dependencies: [muster_transport, muster_uring, gtest, gmock, rapidcheck])

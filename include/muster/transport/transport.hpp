@@ -5,6 +5,7 @@
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <muster/actor_address.hpp>
 #include <muster/address.hpp>
@@ -96,6 +97,30 @@ enum class TellResult : std::uint8_t {
                  ///< connect_timeout
 };
 std::string_view to_string(TellResult r) noexcept;
+
+/// Which limits apply to a tell that waits for room. Internal.
+enum class WaitKind : std::uint8_t {
+    Tell,  ///< those of its queue; an ask gets a part of them
+    Reply, ///< none, because the node limits its replies and their time. It also outlasts Unreachable.
+};
+
+/// Lets the caller of ClusterTransport::tell_when_room take its tell back. Copyable, for any thread, and may
+/// outlive the transport. Internal.
+class WaitTicket {
+public:
+    using Done = UniqueFunction<void(TellResult)>;
+
+    /// Of a tell that has not had to wait.
+    WaitTicket() noexcept = default;
+    explicit WaitTicket(std::function<Done()> withdraw) noexcept : withdraw_(std::move(withdraw)) {}
+    /// Returns the tell's callback uncalled, and the tell is never sent. Empty if the tell was accepted or
+    /// refused before. Its callback has then run, or runs without a further wait.
+    [[nodiscard]] Done withdraw() const { return withdraw_ ? withdraw_() : Done{}; }
+    explicit operator bool() const noexcept { return withdraw_ != nullptr; }
+
+private:
+    std::function<Done()> withdraw_;
+};
 
 /// What became of several tells.
 struct TellBatchResult {

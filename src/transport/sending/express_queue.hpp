@@ -11,7 +11,7 @@
 /// similar tells, because a stream may have so many recipients that each of them looks sparse. As in a
 /// multilevel feedback queue, the flows of such a stream sink to the last *level*, whose classes get little.
 #include "encoded_tell.hpp"
-#include "flow.hpp"
+#include "transport/flow.hpp"
 #include <array>
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <cstddef>
