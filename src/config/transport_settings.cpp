@@ -127,7 +127,7 @@ void add_limits(Settings& s, Config& config) {
     s.add("waiting-tells-max", integer(t.waiting_tells_max),
           "Maximum number of waiting tells per peer and lane.");
     s.add("waiting-bytes-max", size(t.waiting_bytes_max),
-          "Maximum bytes of waiting tells per peer and lane. Large tells may take as much again.");
+          "Maximum bytes of waiting tells per peer and lane.");
     s.add("waiting-reply-bytes-max", size(daemon.waiting_reply_bytes_max),
           "Maximum bytes of waiting replies.");
     s.add("reply-timeout", duration(daemon.reply_timeout, 1ms),

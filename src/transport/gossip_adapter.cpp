@@ -317,9 +317,10 @@ TellResult GossipTransportAdapter::tell(const Address& /*to*/, const Tell& tell)
 
 TellRoute GossipTransportAdapter::route(const Address& /*to*/) { return impl_->route(); }
 
-void GossipTransportAdapter::tell_when_room(const Address& to, const Tell& tell,
-                                            UniqueFunction<void(TellResult)> done) {
+WaitTicket GossipTransportAdapter::tell_when_room(const Address& to, const Tell& tell, WaitTicket::Done done,
+                                                  WaitKind /*kind*/) {
     impl_->post([done = std::move(done), told = this->tell(to, tell)]() mutable { done(told); });
+    return {};
 }
 
 void GossipTransportAdapter::quarantine(const UniqueAddress& node, bool harmless) {

@@ -3,7 +3,6 @@
 
 #include "base/what_of.hpp"
 #include "inprocess/endpoint.hpp"
-#include "link/room_waiters.hpp"
 #include "node_interface.hpp"
 #include "route_queues.hpp"
 #include <exception>
@@ -128,7 +127,8 @@ public:
     /// tell() never answers Full.
     result<void> when_room(const Tell& /*refused*/, UniqueFunction<void()> callback) override {
         const auto from = from_.lock();
-        if (!from || !from->post(std::move(callback))) return transport::route_has_ended();
+        if (!from || !from->post(std::move(callback)))
+            return Error{Errc::closed, "when_room", "this node has stopped"};
         return {};
     }
 
@@ -210,9 +210,10 @@ TellRoute InProcessClusterTransport::route(const Address& to) {
     return TellRoute{std::make_shared<Route>(registry_, node_, to)};
 }
 
-void InProcessClusterTransport::tell_when_room(const Address& to, const Tell& tell,
-                                               UniqueFunction<void(TellResult)> done) {
+WaitTicket InProcessClusterTransport::tell_when_room(const Address& to, const Tell& tell,
+                                                     WaitTicket::Done done, WaitKind /*kind*/) {
     Route{registry_, node_, to}.send(tell, std::move(done));
+    return {};
 }
 
 void InProcessClusterTransport::quarantine(const UniqueAddress& node, bool harmless) {

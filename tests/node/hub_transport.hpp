@@ -36,9 +36,10 @@ public:
         const auto association = hub_->table().get(to);
         return association ? association->route() : TellRoute{};
     }
-    void tell_when_room(const Address& to, const Tell& tell, UniqueFunction<void(TellResult)> done) override {
-        if (const auto association = hub_->table().get(to))
-            association->tells().tell_when_room(tell, std::move(done));
+    WaitTicket tell_when_room(const Address& to, const Tell& tell, WaitTicket::Done done,
+                              WaitKind kind) override {
+        const auto association = hub_->table().get(to);
+        return association ? association->tells().tell_when_room(tell, std::move(done), kind) : WaitTicket{};
     }
     void quarantine(const UniqueAddress& node, bool harmless) override { hub_->quarantine(node, harmless); }
     void expect(const UniqueAddress& node) override { hub_->expect(node); }

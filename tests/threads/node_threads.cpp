@@ -43,8 +43,9 @@ public:
         return below_->tell(to, tell);
     }
     TellRoute route(const Address& to) override { return below_->route(to); }
-    void tell_when_room(const Address& to, const Tell& tell, UniqueFunction<void(TellResult)> done) override {
-        below_->tell_when_room(to, tell, std::move(done));
+    WaitTicket tell_when_room(const Address& to, const Tell& tell, WaitTicket::Done done,
+                              WaitKind kind) override {
+        return below_->tell_when_room(to, tell, std::move(done), kind);
     }
     void quarantine(const UniqueAddress& node, bool harmless) override { below_->quarantine(node, harmless); }
     void renew_incarnation(Uid uid) override { below_->renew_incarnation(uid); }

@@ -123,8 +123,7 @@ TEST_P(TellAllocations, AreAFewForASendNotForATell) {
 
 // --- without memory
 
-constexpr transport::Outbox::Limits starved_limits{
-    .bytes_max = 1 << 20, .waiting_max = 10, .waiting_bytes_max = 1 << 20, .body_bytes_max = 1 << 20};
+constexpr transport::Outbox::Limits starved_limits{.bytes_max = 1 << 20, .body_bytes_max = 1 << 20};
 
 /// Whether `calls` calls of operator new are enough for `act`.
 template <class Act>

@@ -145,7 +145,7 @@ protected:
         return decoder->frame({body, nullptr, true}, true, {}, actions).value_or(StreamFault{}).detail;
     }
 
-    Outbox outbox{ChunkPool::create(), {.bytes_max = 64U << 20U, .waiting_max = 0, .waiting_bytes_max = 0}};
+    Outbox outbox{ChunkPool::create(), {.bytes_max = 64U << 20U}};
     MemoryBudget budget{budget_bytes};
     MemoryBudget credits{budget_bytes};
     MemoryBudget fragments{0};

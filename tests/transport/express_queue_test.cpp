@@ -30,11 +30,6 @@ protected:
     void fill_outbox() {
         while (outbox.put(Slice::copy_of(stream_frame), flow_of("/stream")) != Outbox::Put::Full) continue;
     }
-    void wait_for_room(std::string_view path) {
-        Outbox::Done done = [](TellResult) {};
-        outbox.put_when_room(Slice::copy_of(stream_frame), done, party_named(path), flow_of(path));
-        ASSERT_FALSE(done);
-    }
     std::string take(std::size_t bytes_max = 2 * lane_bytes) {
         std::vector<Slice> parts;
         outbox.take(parts, bytes_max);
@@ -49,20 +44,9 @@ protected:
 
     const std::string stream_frame = std::string(1000, 's');
     const std::string large_payload = std::string(300'000, 'l');
-    Outbox outbox{ChunkPool::create(),
-                  {.bytes_max = lane_bytes,
-                   .waiting_max = 100,
-                   .waiting_bytes_max = lane_bytes,
-                   .body_bytes_max = lane_bytes}};
+    Outbox outbox{ChunkPool::create(), {.bytes_max = lane_bytes, .body_bytes_max = lane_bytes}};
     LargeTells large{outbox, lane_bytes};
 };
-
-TEST_F(FairLane, AnExpressTellPassesNoWaitingTellOfItsOwnFlow) {
-    fill_outbox();
-    wait_for_room("/quiet");
-    EXPECT_FALSE(put_express(tell_of("/quiet", "later")));
-    EXPECT_TRUE(put_express(tell_of("/other", "later")));
-}
 
 TEST_F(FairLane, ALargeTellFollowsTheExpressTellsThatAreDue) {
     fill_outbox();
@@ -74,43 +58,15 @@ TEST_F(FairLane, ALargeTellFollowsTheExpressTellsThatAreDue) {
     EXPECT_GT(take_large().bytes, 0U);
 }
 
-TEST_F(FairLane, ALargeTellFollowsTheWaitingTellsOfItsFlow) {
-    fill_outbox();
-    const std::size_t taken = take().size();
-    wait_for_room("/quiet");
-    ASSERT_TRUE(put_large("/quiet"));
-    EXPECT_EQ(take_large().bytes, 0U);
-    ASSERT_TRUE(outbox.sent(taken));
-    EXPECT_EQ(take_large().bytes, 0U);
-    take();
-    EXPECT_GT(take_large().bytes, 0U);
-}
-
 TEST_F(FairLane, ReportsTheExpressAsksThatItDrops) {
     fill_outbox();
     take();
     Tell ask = tell_of("/quiet", stream_frame);
     ask.sender_path = "/temp/ask/7";
     ASSERT_TRUE(put_express(ask));
-    std::vector<Outbox::Done> failed;
     std::vector<Slice> frames;
-    EXPECT_EQ(outbox.drop_all(failed, &frames).frames, 1U);
+    EXPECT_EQ(outbox.drop_all(&frames).frames, 1U);
     EXPECT_EQ(asks_in_frames(frames), std::vector<std::uint64_t>{7});
-}
-
-TEST_F(FairLane, AWaitingLargeTellDoesNotStarveBehindEverNewRecipients) {
-    while (put_large("/stream")) continue;
-    const Tell waiting = tell_of("/stream", large_payload);
-    Outbox::Done done = [](TellResult) {};
-    large.put_when_room(waiting, wire::tell_frame_bytes(waiting), done);
-    ASSERT_FALSE(done);
-
-    bool is_granted = false;
-    for (int round = 0; round < 40 && !is_granted; ++round) {
-        put_large("/new/" + std::to_string(round));
-        is_granted = large.sent(take_large().held);
-    }
-    EXPECT_TRUE(is_granted);
 }
 
 TEST(ExpressFlows, StayBehindTheirBacklogWhenTheirTableOverflows) {

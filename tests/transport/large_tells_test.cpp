@@ -72,11 +72,7 @@ protected:
         return arrived;
     }
 
-    Outbox outbox_{ChunkPool::create(),
-                   {.bytes_max = 100'000,
-                    .waiting_max = 2,
-                    .waiting_bytes_max = 1000,
-                    .body_bytes_max = frame_bytes_max}};
+    Outbox outbox_{ChunkPool::create(), {.bytes_max = 100'000, .body_bytes_max = frame_bytes_max}};
     LargeTells large_{outbox_, 1'000'000};
     FrameReader reader_{frame_bytes_max};
     MemoryBudget budget_{1 << 21};
@@ -136,8 +132,7 @@ TEST_F(LargeTellsQueue, HoldsOneChunkForWhatFollowsALargeTellUntilThatIsFull) {
 }
 
 TEST_F(LargeTellsQueue, KeepsALimitOfFramesThatIsBelowWhatElseCountsAsSmall) {
-    Outbox outbox{ChunkPool::create(),
-                  {.bytes_max = 100'000, .waiting_max = 0, .waiting_bytes_max = 0, .body_bytes_max = 4096}};
+    Outbox outbox{ChunkPool::create(), {.bytes_max = 100'000, .body_bytes_max = 4096}};
     LargeTells large{outbox, 1'000'000};
     const std::string text(5000, 'x');
     const Tell tell{"/a", "m", std::as_bytes(std::span{text}), std::nullopt};
@@ -207,55 +202,6 @@ TEST_F(LargeTellsQueue, TakesOneTellAboveItsLimitAndIsThenFullUntilThatIsWritten
     EXPECT_EQ(tell("/b", "2", 9000), Outbox::Put::Wake) << "the outbox is for all others";
     send_all();
     EXPECT_EQ(tell("/b", "1", 20'000), Outbox::Put::Queued);
-}
-
-TEST_F(LargeTellsQueue, GetsItsTurnThoughSomebodyAlwaysWaitsForRoomInTheOutbox) {
-    const auto wait = [&](std::string_view to, std::string text) {
-        text.resize(950, '.');
-        const Tell tell{to, "m", std::as_bytes(std::span{text}), std::nullopt};
-        std::vector<std::byte> frame(wire::tell_frame_bytes(tell));
-        wire::write_tell(frame.data(), tell, frame.size());
-        Outbox::Done done = [](TellResult) {};
-        return outbox_.put_when_room(Slice::copy_of(frame), done);
-    };
-    while (tell("/b", "1", 9000) != Outbox::Put::Full) {
-    }
-    ASSERT_NE(wait("/a", "before"), Outbox::Put::Full);
-    ASSERT_EQ(outbox_.probe(0), Outbox::Put::Full) << "it waits";
-    EXPECT_NE(tell("/a", "large", 20'000), Outbox::Put::Full);
-    std::vector<std::string> arrived;
-    for (int i = 0; i < 20 && large_.any(); ++i) {
-        while (wait("/b", "later") != Outbox::Put::Full) {
-        }
-        const auto more = send();
-        arrived.insert(arrived.end(), more.begin(), more.end());
-    }
-    std::erase_if(arrived, [](const std::string& tell) { return tell.starts_with("/b"); });
-    EXPECT_EQ(arrived, (std::vector<std::string>{"/a:before", "/a:large"}));
-}
-
-TEST_F(LargeTellsQueue, GrantsRoomInTheOrderOfCalls) {
-    std::vector<int> granted;
-    const auto wait = [&](std::string_view to, int number, std::size_t bytes) {
-        const std::string text(bytes, 'x');
-        const Tell tell{to, "m", std::as_bytes(std::span{text}), std::nullopt};
-        Outbox::Done done = [&granted, number](TellResult) { granted.push_back(number); };
-        const Outbox::Put put = large_.put_when_room(tell, wire::tell_frame_bytes(tell), done);
-        if (done && put != Outbox::Put::Full) done(TellResult::Queued); // there was room
-        return put;
-    };
-    const auto finish = [&] {
-        for (auto& done : large_.take_granted()) done(TellResult::Queued);
-    };
-    EXPECT_NE(wait("/a", 1, 500'000), Outbox::Put::Full);
-    EXPECT_EQ(wait("/b", 2, 200'000), Outbox::Put::Queued);
-    EXPECT_EQ(wait("/b", 3, 20'000), Outbox::Put::Full) << "too many bytes wait";
-    EXPECT_EQ(tell("/b", "4", 10), Outbox::Put::Full) << "it would overtake the second one";
-    finish();
-    EXPECT_EQ(granted, std::vector{1});
-    send_all();
-    finish();
-    EXPECT_EQ(granted, (std::vector{1, 2}));
 }
 
 TEST_F(LargeTellsQueue, LosesTheTellUnderWayWithTheConnectionAndGoesOnWithTheNext) {

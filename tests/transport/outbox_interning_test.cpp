@@ -19,7 +19,7 @@
 namespace muster::transport {
 namespace {
 
-constexpr Outbox::Limits ample{.bytes_max = 1 << 20, .waiting_max = 100, .waiting_bytes_max = 1 << 20};
+constexpr Outbox::Limits ample{.bytes_max = 1 << 20};
 
 struct Told {
     std::string target, manifest, payload;
@@ -263,7 +263,7 @@ TEST_F(InterningOutbox, TakesTheSameTextInTwoRoles) {
 }
 
 TEST_F(InterningOutbox, KeepsItsLimit) {
-    Outbox small{ChunkPool::create(), {.bytes_max = 1000, .waiting_max = 0, .waiting_bytes_max = 0}};
+    Outbox small{ChunkPool::create(), {.bytes_max = 1000}};
     static_cast<void>(small.begin(true));
     const Told t = told(1);
     const std::vector<Tell> tells(100, t.tell());
@@ -305,7 +305,7 @@ TEST_F(InterningOutbox, EndsARunAtWhateverDiffers) {
 }
 
 TEST_F(InterningOutbox, EndsARunWhereTheRoomEnds) {
-    Outbox small{ChunkPool::create(), {.bytes_max = 200, .waiting_max = 0, .waiting_bytes_max = 0}};
+    Outbox small{ChunkPool::create(), {.bytes_max = 200}};
     small.begin(true);
     const std::vector<Told> told(20, {"/user/a", "m", std::string(20, 'x'), std::nullopt});
     put(small, std::span{told}.first(1));
@@ -410,7 +410,7 @@ TEST_F(InterningOutbox, DeliversWhatWasToldWhateverHappensInBetween) {
             return std::uniform_int_distribution<std::size_t>{0, n - 1}(random);
         };
         const std::size_t texts = seed % 3 == 0 ? 20'000 : seed % 3 == 1 ? 4'500 : 50;
-        Outbox box{ChunkPool::create(), {.bytes_max = 4U << 20U, .waiting_max = 0, .waiting_bytes_max = 0}};
+        Outbox box{ChunkPool::create(), {.bytes_max = 4U << 20U}};
         std::deque<Told> expected;
         std::unique_ptr<Peer> to = std::make_unique<Peer>();
         static_cast<void>(box.begin(true));

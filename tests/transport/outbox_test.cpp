@@ -13,7 +13,7 @@
 namespace muster::transport {
 namespace {
 
-constexpr Outbox::Limits roomy{.bytes_max = 1 << 20, .waiting_max = 100, .waiting_bytes_max = 1 << 20};
+constexpr Outbox::Limits roomy{.bytes_max = 1 << 20};
 
 struct OutboxTest : testing::Test {
     std::shared_ptr<ChunkPool> chunks = ChunkPool::create();
@@ -30,6 +30,13 @@ struct OutboxTest : testing::Test {
         EXPECT_EQ(all.size(), batch.bytes);
         return all;
     }
+    /// As a tell that has waited, with a frame of `size` bytes, of at least 200.
+    static bool put_waited(Outbox& outbox, std::size_t size) {
+        std::vector<std::byte> payload(size);
+        payload.resize(2 * size - wire::tell_frame_bytes(Tell{.payload = payload}));
+        const Tell tell{.payload = payload};
+        return outbox.put_waited(tell, wire::tell_frame_bytes(tell), true);
+    }
     static Slice frame(std::size_t size) { return Slice::copy_of(std::string(size, 'x')); }
 };
 
@@ -45,9 +52,7 @@ TEST_F(OutboxTest, ShardSegmentsMayHaveALargerLimitThanTells) {
     const std::string state(400, 's');
     const Tell segment{.target_path = "/group", .payload = std::as_bytes(std::span{state})};
     const std::size_t size = wire::tell_frame_bytes(segment);
-    Outbox outbox{
-        chunks,
-        {.bytes_max = size, .waiting_max = 1, .waiting_bytes_max = size, .shard_bytes_max = 3 * size}};
+    Outbox outbox{chunks, {.bytes_max = size, .shard_bytes_max = 3 * size}};
     for (int i = 0; i < 3; ++i) EXPECT_NE(outbox.put_shard_segment(segment, size), Outbox::Put::Full);
     EXPECT_EQ(outbox.put_shard_segment(segment, size), Outbox::Put::Full);
     EXPECT_EQ(outbox.put(frame(size)), Outbox::Put::Queued);
@@ -58,20 +63,20 @@ TEST_F(OutboxTest, ShardSegmentsAndTellsEachHaveTheWholeLimitAndNoMore) {
     const std::string state(400, 's');
     const Tell segment{.target_path = "/group", .payload = std::as_bytes(std::span{state})};
     const std::size_t size = wire::tell_frame_bytes(segment);
-    Outbox outbox{chunks, {.bytes_max = 2 * size, .waiting_max = 1, .waiting_bytes_max = size}};
+    Outbox outbox{chunks, {.bytes_max = 2 * size}};
     for (int i = 0; i < 2; ++i) {
         EXPECT_NE(outbox.put_shard_segment(segment, size), Outbox::Put::Full);
         EXPECT_EQ(outbox.put(frame(size)), Outbox::Put::Queued);
     }
     EXPECT_EQ(outbox.put_shard_segment(segment, size), Outbox::Put::Full);
     EXPECT_EQ(outbox.put(frame(1)), Outbox::Put::Full);
-    Outbox::Done done = [](TellResult) {};
-    outbox.put_when_room(frame(size), done);
     take(outbox);
 
-    EXPECT_FALSE(outbox.sent(size)) << "a segment makes no room for the waiting tell";
+    outbox.sent(size);
+    EXPECT_FALSE(put_waited(outbox, size)) << "a segment makes no room for a waiting tell";
     EXPECT_EQ(outbox.put_shard_segment(segment, size), Outbox::Put::Queued);
-    EXPECT_TRUE(outbox.sent(size));
+    outbox.sent(size);
+    EXPECT_TRUE(put_waited(outbox, size));
     EXPECT_EQ(outbox.put_shard_segment(segment, size), Outbox::Put::Full);
 
     outbox.drop_before(outbox.mark());
@@ -141,21 +146,21 @@ TEST_F(OutboxTest, WakesTheWriterOncePerSleep) {
 }
 
 TEST_F(OutboxTest, AnIdleWriterFindsWhatItsOwnConfirmationHasAdmitted) {
-    Outbox outbox{chunks, {.bytes_max = 100, .waiting_max = 1, .waiting_bytes_max = 1000}};
-    put(outbox, std::string(90, 'a'));
-    Outbox::Done done = [](TellResult) {};
-    outbox.put_when_room(Slice::copy_of(std::string(20, 'b')), done);
+    Outbox outbox{chunks, {.bytes_max = 1000}};
+    put(outbox, std::string(900, 'a'));
     take(outbox);
     ASSERT_TRUE(outbox.sleep());
     EXPECT_TRUE(outbox.sleep());
     EXPECT_EQ(take(outbox), "");
-    ASSERT_TRUE(outbox.sent(90));
+    outbox.sent(900);
+    ASSERT_TRUE(outbox.sleep());
+    ASSERT_TRUE(put_waited(outbox, 200));
     EXPECT_FALSE(outbox.sleep());
-    EXPECT_EQ(take(outbox), std::string(20, 'b'));
+    EXPECT_EQ(take(outbox).size(), 200U);
 }
 
 TEST_F(OutboxTest, IsFullAtItsLimitUntilWhatWasTakenIsSent) {
-    Outbox outbox{chunks, {.bytes_max = 100, .waiting_max = 1, .waiting_bytes_max = 1000}};
+    Outbox outbox{chunks, {.bytes_max = 100}};
     EXPECT_EQ(put(outbox, std::string(60, 'a')), Outbox::Put::Wake);
     EXPECT_EQ(put(outbox, std::string(60, 'b')), Outbox::Put::Full);
     EXPECT_EQ(outbox.put(frame(60)), Outbox::Put::Full);
@@ -168,7 +173,7 @@ TEST_F(OutboxTest, IsFullAtItsLimitUntilWhatWasTakenIsSent) {
 }
 
 TEST_F(OutboxTest, TakesOneFrameAboveItsLimitWhenItIsEmpty) {
-    Outbox outbox{chunks, {.bytes_max = 100, .waiting_max = 1, .waiting_bytes_max = 1000}};
+    Outbox outbox{chunks, {.bytes_max = 100}};
     EXPECT_EQ(outbox.put(frame(5000)), Outbox::Put::Wake);
     EXPECT_EQ(outbox.put(frame(1)), Outbox::Put::Full);
     take(outbox);
@@ -230,7 +235,7 @@ TEST_F(OutboxTest, RunsLargeFramesOnFromChunkToChunkAndStillGivesWholeFrames) {
     const std::vector<std::size_t> sizes{70'000, 1,       65'000, 65'529,  200'000, 20,
                                          65'536, 131'066, 9,      250'000, 100,     65'530};
     for (const std::size_t bytes_max : {1UL, 1000UL, 65'536UL, 100'000UL, 131'072UL, 1UL << 20}) {
-        Outbox outbox{chunks, {.bytes_max = 1 << 30, .waiting_max = 0, .waiting_bytes_max = 0}};
+        Outbox outbox{chunks, {.bytes_max = 1 << 30}};
         std::string expected;
         std::size_t frames = 0;
         for (int round = 0; round < 3; ++round)
@@ -276,39 +281,6 @@ TEST_F(OutboxTest, DropsALargeFrameAsAWhole) {
     EXPECT_EQ(take(outbox), "next");
 }
 
-TEST_F(OutboxTest, QueuesWaitingTellsInOrderOnceAQuarterIsFree) {
-    Outbox outbox{chunks, {.bytes_max = 100, .waiting_max = 10, .waiting_bytes_max = 1000}};
-    put(outbox, std::string(50, '1'));
-    take(outbox); // in flight
-    put(outbox, std::string(50, '2'));
-    std::vector<int> done;
-    for (int i = 3; i < 6; ++i) {
-        Outbox::Done d = [&done, i](TellResult) { done.push_back(i); };
-        EXPECT_EQ(outbox.put_when_room(Slice::copy_of(std::string(10, static_cast<char>('0' + i))), d),
-                  Outbox::Put::Queued);
-    }
-    EXPECT_TRUE(outbox.take_granted().empty());
-    EXPECT_EQ(put(outbox, "x"), Outbox::Put::Full) << "who waits goes first";
-    outbox.sent(50);
-    for (auto& d : outbox.take_granted()) d(TellResult::Queued);
-    EXPECT_EQ(done, (std::vector{3, 4, 5}));
-    EXPECT_EQ(take(outbox),
-              std::string(50, '2') + std::string(10, '3') + std::string(10, '4') + std::string(10, '5'));
-}
-
-TEST_F(OutboxTest, LetsOnlySoManyWaitAndOnlySoManyBytes) {
-    Outbox outbox{chunks, {.bytes_max = 10, .waiting_max = 2, .waiting_bytes_max = 100}};
-    put(outbox, std::string(10, 'a'));
-    Outbox::Done d = [](TellResult) {};
-    EXPECT_EQ(outbox.put_when_room(frame(90), d), Outbox::Put::Queued);
-    d = [](TellResult) {};
-    EXPECT_EQ(outbox.put_when_room(frame(11), d), Outbox::Put::Full);
-    EXPECT_EQ(outbox.put_when_room(frame(10), d), Outbox::Put::Queued);
-    d = [](TellResult) {};
-    EXPECT_EQ(outbox.put_when_room(frame(0), d), Outbox::Put::Full);
-    EXPECT_TRUE(static_cast<bool>(d)) << "the caller keeps what was not taken";
-}
-
 TEST_F(OutboxTest, DropsExactlyWhatLiesBeforeTheMark) {
     Outbox outbox{chunks, roomy};
     put(outbox, "old");
@@ -322,14 +294,10 @@ TEST_F(OutboxTest, DropsExactlyWhatLiesBeforeTheMark) {
     EXPECT_EQ(outbox.drop_before(mark).frames, 0U) << "a mark that has been passed drops nothing";
 }
 
-TEST_F(OutboxTest, DropsEverythingAndCountsWhoWaited) {
-    Outbox outbox{chunks, {.bytes_max = 10, .waiting_max = 2, .waiting_bytes_max = 100}};
+TEST_F(OutboxTest, DropsEverythingAndReturnsItsMemory) {
+    Outbox outbox{chunks, {.bytes_max = 10}};
     put(outbox, std::string(10, 'a'));
-    Outbox::Done d = [](TellResult) {};
-    outbox.put_when_room(frame(5), d);
-    std::vector<Outbox::Done> failed;
-    EXPECT_EQ(outbox.drop_all(failed).frames, 2U);
-    EXPECT_EQ(failed.size(), 1U);
+    EXPECT_EQ(outbox.drop_all().frames, 1U);
     EXPECT_TRUE(outbox.empty());
     EXPECT_EQ(outbox.bytes(), 0U);
     EXPECT_EQ(chunks->in_use(), 0U);
@@ -347,7 +315,7 @@ TEST_F(OutboxTest, RefusesWhileClosedAndKeepsWhatItHas) {
 }
 
 TEST_F(OutboxTest, KeepsTheOrderOfEachThread) {
-    Outbox outbox{chunks, {.bytes_max = 1 << 30, .waiting_max = 0, .waiting_bytes_max = 0}};
+    Outbox outbox{chunks, {.bytes_max = 1 << 30}};
     constexpr int threads = 4, each = 5000;
     std::vector<std::thread> tellers;
     for (int t = 0; t < threads; ++t)
@@ -376,7 +344,6 @@ TEST_F(OutboxTest, KeepsTheOrderOfEachThread) {
 
 struct FullOutbox : OutboxTest {
     static constexpr std::size_t limit = 40'000;
-    static constexpr NamedParty stream = 1;
 
     FullOutbox() { outbox.put(frame(limit)); }
     /// Returns how many bytes of asks to `recipient` are accepted.
@@ -390,12 +357,8 @@ struct FullOutbox : OutboxTest {
             continue;
         return outbox.bytes() - before;
     }
-    bool wait(NamedParty recipient, std::size_t bytes) {
-        Outbox::Done done = [](TellResult) {};
-        return outbox.put_when_room(frame(bytes), done, recipient) != Outbox::Put::Full;
-    }
 
-    Outbox outbox{chunks, {.bytes_max = limit, .waiting_max = 16, .waiting_bytes_max = 1 << 20}};
+    Outbox outbox{chunks, {.bytes_max = limit}};
 };
 
 TEST_F(FullOutbox, GivesEachRecipientsAsksHalfOfTheFreeReserve) {
@@ -411,26 +374,11 @@ TEST_F(FullOutbox, GivesEachRecipientsAsksHalfOfTheFreeReserve) {
     }
 }
 
-TEST_F(FullOutbox, LetsNoAskPassATellThatWaitsForItsRecipient) {
-    ASSERT_TRUE(wait(stream, 10));
-    EXPECT_EQ(flood(stream), 0U);
-    EXPECT_GT(flood(2), 0U);
-    outbox.sent(take(outbox).size());
-    EXPECT_GT(flood(stream), 0U);
-}
-
 TEST_F(FullOutbox, LetsNoAsksStarveAWaitingTell) {
-    ASSERT_TRUE(wait(stream, limit));
     take(outbox);
     ASSERT_GT(flood(2), 0U);
-    EXPECT_TRUE(outbox.sent(limit));
-}
-
-TEST_F(FullOutbox, KeepsPlacesForTheWaitingTellsOfOtherRecipients) {
-    std::size_t waiting = 0;
-    while (wait(stream, 10)) ++waiting;
-    EXPECT_EQ(waiting, 16U);
-    EXPECT_TRUE(wait(2, 10));
+    outbox.sent(limit);
+    EXPECT_TRUE(put_waited(outbox, limit));
 }
 
 } // namespace

@@ -74,7 +74,8 @@ public:
     TellResult tell(const Address& to, const Tell& tell) override;
     TellResult tell_actor(const ActorAddress& to, const Tell& tell) override;
     TellRoute route(const Address& to) override;
-    void tell_when_room(const Address& to, const Tell& tell, UniqueFunction<void(TellResult)> done) override;
+    WaitTicket tell_when_room(const Address& to, const Tell& tell, WaitTicket::Done done,
+                              WaitKind kind = WaitKind::Tell) override;
     void shutdown(Instant deadline, UniqueFunction<void()> done) override;
 
     UniqueAddress self() const override { return inner_->self(); }

@@ -62,7 +62,8 @@ public:
     void send(const Destination& to, const ClusterMessage& message) noexcept override;
     TellResult tell(const Address& to, const Tell& tell) override;
     TellRoute route(const Address& to) override;
-    void tell_when_room(const Address& to, const Tell& tell, UniqueFunction<void(TellResult)> done) override;
+    WaitTicket tell_when_room(const Address& to, const Tell& tell, WaitTicket::Done done,
+                              WaitKind kind = WaitKind::Tell) override;
     void quarantine(const UniqueAddress& node, bool harmless) override;
     void renew_incarnation(Uid uid) override;
     void shutdown(Instant deadline, UniqueFunction<void()> done) override;

@@ -312,10 +312,10 @@ public:
         return this->tell(to.node(), tell);
     }
     /// Waits for room. Calls `done` on the Runtime's thread with Queued, or with NoRoute, TooLarge or
-    /// Unreachable. Any thread. Waiting tells of one caller keep their order; at most `waiting_tells_max`
-    /// wait, and further ones answer Full. (node/ offers the form with a completion token.)
-    virtual void tell_when_room(const Address& to, const Tell& tell,
-                                UniqueFunction<void(TellResult)> done) = 0;
+    /// Unreachable. Any thread. The tells to one recipient keep their order. The answer is Full beyond the
+    /// limits of waiting tells, and for an ask that would wait in vain. Programs use async_tell instead.
+    virtual WaitTicket tell_when_room(const Address& to, const Tell& tell, WaitTicket::Done done,
+                                      WaitKind kind = WaitKind::Tell) = 0;
     /// Drops messages from and to this incarnation from now on, and tells it so unless `harmless`.
     virtual void quarantine(const UniqueAddress& node, bool harmless) = 0;
     /// Says that this incarnation is a member. If a former one at its address was quarantined, tells to the

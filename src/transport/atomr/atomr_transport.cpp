@@ -149,12 +149,11 @@ TellRoute AtomrTransport::route(const Address& to) {
     return peer ? TellRoute{peer->queue()} : inner_->route(to);
 }
 
-void AtomrTransport::tell_when_room(const Address& to, const Tell& tell,
-                                    UniqueFunction<void(TellResult)> done) {
-    if (const auto* const peer = links_->find(to))
-        peer->queue()->tell_when_room(tell, std::move(done));
-    else
-        inner_->tell_when_room(to, tell, std::move(done));
+WaitTicket AtomrTransport::tell_when_room(const Address& to, const Tell& tell, WaitTicket::Done done,
+                                          WaitKind kind) {
+    const auto* const peer = links_->find(to);
+    return peer ? peer->queue()->tell_when_room(tell, std::move(done), kind)
+                : inner_->tell_when_room(to, tell, std::move(done), kind);
 }
 
 void AtomrTransport::shutdown(Instant deadline, UniqueFunction<void()> done) {

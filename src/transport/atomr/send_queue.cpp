@@ -7,6 +7,9 @@
 namespace muster::transport::atomr {
 namespace {
 
+/// The default of waiting-tells-max. These links have a setting only for the bytes.
+constexpr std::size_t waiting_atomr_tells_max = 65'536;
+
 SendQueue::Chunk empty_chunk(Buffer* buffer) { return {Slice::adopt(buffer, {buffer->data(), 0})}; }
 
 void append_frame(SendQueue::Chunk& chunk, const Tell& tell, std::size_t frame_bytes) {
@@ -19,62 +22,75 @@ void append_frame(SendQueue::Chunk& chunk, const Tell& tell, std::size_t frame_b
 
 SendQueue::SendQueue(Context& context, net::Notifier& ready)
     : wakeup_(std::make_shared<Wakeup>(context.runtime, ready)), context_(&context),
-      senders_(context.self, context.listener_address) {}
+      senders_(context.self, context.listener_address),
+      room_(*this, {waiting_atomr_tells_max, context.options.waiting_bytes_max}) {}
 
 TellResult SendQueue::tell(const Tell& tell) {
-    Tell plain = tell;
     const std::scoped_lock lock{mutex_};
-    return context_ ? counted(try_append(plain)) : TellResult::NoRoute;
+    return context_ ? counted(try_append(tell)) : TellResult::NoRoute;
 }
 
-void SendQueue::tell_when_room(const Tell& tell, Done done) {
-    Tell plain = tell;
-    std::unique_lock lock{mutex_};
-    const TellResult result = try_append(plain);
-    const std::size_t frame_bytes = wire::tell_frame_bytes(plain);
-    const bool may_wait = waiting_.empty() || waiting_bytes_ + sizeof(Waiting) + frame_bytes <=
-                                                  context_->options.waiting_bytes_max;
-    if (result == TellResult::Full && may_wait) {
-        Chunk frame = empty_chunk(Buffer::allocate(frame_bytes));
-        append_frame(frame, plain, frame_bytes);
-        waiting_.push_back({std::move(frame), std::move(done)});
-        waiting_bytes_ += waiting_.back().memory_bytes();
-        return;
+WaitTicket SendQueue::tell_when_room(const Tell& tell, WaitTicket::Done done, WaitKind kind) {
+    const std::scoped_lock lock{mutex_};
+    const TellResult result = try_append(tell);
+    if (result != TellResult::Full || !room_.may_wait(tell, kind)) {
+        context_->runtime.post([done = std::move(done), told = counted(result)]() mutable { done(told); });
+        return {};
     }
-    counted(result);
+    WaitingRoom::Calls one = WaitingRoom::call_to_send(tell, kind, std::move(done));
+    return WaitTicket{[weak = weak_from_this(), number = room_.add(one)] {
+        const std::shared_ptr<SendQueue> self = weak.lock();
+        return self ? self->withdraw(number) : WaitTicket::Done{};
+    }};
+}
+
+WaitTicket::Done SendQueue::withdraw(WaitingRoom::Number number) {
+    std::unique_lock lock{mutex_};
+    WaitingRoom::Calls withdrawn = room_.withdraw(number);
+    const WaitingRoom::Calls ended = admit();
     lock.unlock();
-    complete(std::move(done), result);
+    return withdrawn.empty() ? WaitTicket::Done{} : withdrawn.front().take_done();
 }
 
 result<void> SendQueue::when_room(const Tell& refused, UniqueFunction<void()> callback) {
+    WaitingRoom::Calls calls = WaitingRoom::call_for_room(refused, std::move(callback));
     const std::scoped_lock lock{mutex_};
-    if (!context_) return route_has_ended();
-    if (room_waiters_.size() >= TellRoute::room_waiters_max)
-        return too_many_room_waiters(TellRoute::room_waiters_max);
-    room_waiters_.emplace_back(refused, std::move(callback));
-    report_room();
+    if (!context_) return Error{Errc::closed, "when_room", "this node has stopped"};
+    if (room_.add(calls) == 0) return WaitingRoom::too_many_calls_for_room();
+    calls = admit();
     return {};
 }
 
-void SendQueue::report_room() {
-    if (!context_ || room_waiters_.empty()) return;
+WaitingRoom::Calls SendQueue::admit() {
+    if (!context_ || !room_.waits_for_room()) return {};
+    room_.admit();
     const std::size_t quarter = context_->options.queue_bytes_max / 4;
-    const auto is_ready = [&](const RoomWaiter& waiter) {
-        return is_closed_ || (waiting_.empty() && has_room(std::max(waiter.frame_bytes, quarter)));
-    };
-    for (auto& callback : take_ready(room_waiters_, is_ready)) context_->runtime.post(std::move(callback));
+    room_.report_room([&](const WaitingRoom::Call& call) {
+        return is_closed_ || (!room_.has_lines() && has_room(std::max(call.bytes(), quarter)));
+    });
+    WaitingRoom::Calls ended = room_.take_ended();
+    for (WaitingRoom::Call& call : ended) context_->runtime.post(call.take_completion());
+    return ended;
 }
 
-/// Leaves `tell` in the form in which it travels.
-TellResult SendQueue::try_append(Tell& tell) {
-    if (is_closed_ || needs_member(tell)) return TellResult::NoRoute;
+std::optional<TellResult> SendQueue::offer(const WaitingRoom::Call& call) {
+    const TellResult result = append(call.tell(), true);
+    return result == TellResult::Full ? std::nullopt : std::optional{counted(result)};
+}
+
+TellResult SendQueue::try_append(const Tell& tell) {
+    return is_closed_ || needs_member(tell) ? TellResult::NoRoute : append(tell, !room_.has_lines());
+}
+
+TellResult SendQueue::append(const Tell& original, bool is_its_turn) {
+    Tell tell = original;
     tell.trace_context = {}; // the crate closes the connection on a TracedTell
     if (tell.sender_path) tell.sender_path = senders_.rewrite(*tell.sender_path);
     const std::size_t frame_bytes = wire::tell_frame_bytes(tell);
     if (frame_bytes - wire::frame_header_bytes > context_->options.frame_bytes_max)
         return TellResult::TooLarge;
     if (!wire::tell_is_sendable(tell)) return TellResult::NoRoute;
-    if (!waiting_.empty() || !has_room(frame_bytes)) return TellResult::Full;
+    if (!is_its_turn || !has_room(frame_bytes)) return TellResult::Full;
 
     if (chunks_.empty()) wakeup_->wake();
     if (chunks_.empty() || chunks_.back().bytes.size() + frame_bytes > chunks_.back().bytes.owner()->size()) {
@@ -83,17 +99,13 @@ TellResult SendQueue::try_append(Tell& tell) {
             empty_chunk(frame_bytes <= pool.chunk_bytes() ? pool.take() : Buffer::allocate(frame_bytes)));
     }
     append_frame(chunks_.back(), tell, frame_bytes);
-    charge(frame_bytes);
+    bytes_ += frame_bytes;
+    context_->counters.queued_bytes.add(static_cast<std::int64_t>(frame_bytes));
     return TellResult::Queued;
 }
 
 bool SendQueue::has_room(std::size_t frame_bytes) const noexcept {
     return bytes_ == 0 || bytes_ + frame_bytes <= context_->options.queue_bytes_max;
-}
-
-void SendQueue::charge(std::size_t frame_bytes) {
-    bytes_ += frame_bytes;
-    context_->counters.queued_bytes.add(static_cast<std::int64_t>(frame_bytes));
 }
 
 TellResult SendQueue::counted(TellResult result) const {
@@ -106,10 +118,6 @@ TellResult SendQueue::counted(TellResult result) const {
     case TellResult::Unreachable: counters.refused_unreachable.add(); break;
     }
     return result;
-}
-
-void SendQueue::complete(Done done, TellResult result) {
-    context_->runtime.post([done = std::move(done), result]() mutable { done(result); });
 }
 
 bool SendQueue::empty() const {
@@ -125,48 +133,34 @@ SendQueue::Chunk SendQueue::take() {
 }
 
 void SendQueue::release(const Chunk& chunk) {
-    std::vector<Done> admitted;
-    {
-        const std::scoped_lock lock{mutex_};
-        if (!context_) return;
-        bytes_ -= chunk.bytes.size();
-        context_->counters.queued_bytes.add(-static_cast<std::int64_t>(chunk.bytes.size()));
-        while (!waiting_.empty() && has_room(waiting_.front().frame.bytes.size())) {
-            Waiting& next = waiting_.front();
-            waiting_bytes_ -= next.memory_bytes();
-            charge(next.frame.bytes.size());
-            chunks_.push_back(std::move(next.frame));
-            admitted.push_back(std::move(next.done));
-            waiting_.pop_front();
-        }
-        report_room();
-    }
-    for (Done& done : admitted) complete(std::move(done), TellResult::Queued);
+    WaitingRoom::Calls ended;
+    const std::scoped_lock lock{mutex_};
+    if (!context_) return;
+    bytes_ -= chunk.bytes.size();
+    context_->counters.queued_bytes.add(-static_cast<std::int64_t>(chunk.bytes.size()));
+    ended = admit();
 }
 
 std::size_t SendQueue::drop_all(TellResult result) {
     std::size_t tells = 0;
-    std::deque<Waiting> refused;
-    {
-        const std::scoped_lock lock{mutex_};
-        for (const Chunk& chunk : chunks_) {
-            tells += chunk.tells;
-            bytes_ -= chunk.bytes.size();
-            context_->counters.queued_bytes.add(-static_cast<std::int64_t>(chunk.bytes.size()));
-        }
-        chunks_.clear();
-        refused.swap(waiting_);
-        waiting_bytes_ = 0;
-        report_room();
+    WaitingRoom::Calls ended;
+    const std::scoped_lock lock{mutex_};
+    for (const Chunk& chunk : chunks_) {
+        tells += chunk.tells;
+        bytes_ -= chunk.bytes.size();
+        context_->counters.queued_bytes.add(-static_cast<std::int64_t>(chunk.bytes.size()));
     }
-    for (Waiting& waiting : refused) complete(std::move(waiting.done), counted(result));
+    chunks_.clear();
+    for (std::size_t refused = room_.drop(result); refused != 0; --refused) counted(result);
+    ended = admit();
     return tells;
 }
 
 void SendQueue::close() {
+    WaitingRoom::Calls ended;
     const std::scoped_lock lock{mutex_};
     is_closed_ = true;
-    report_room();
+    ended = admit();
 }
 
 bool SendQueue::is_closed() const {
@@ -176,10 +170,12 @@ bool SendQueue::is_closed() const {
 
 void SendQueue::detach() {
     wakeup_->close();
+    WaitingRoom::Calls ended;
     const std::scoped_lock lock{mutex_};
-    context_->counters.queued_bytes.add(-static_cast<std::int64_t>(std::exchange(bytes_, 0)));
     is_closed_ = true;
-    report_room();
+    room_.drop(TellResult::NoRoute);
+    ended = admit();
+    context_->counters.queued_bytes.add(-static_cast<std::int64_t>(std::exchange(bytes_, 0)));
     context_ = nullptr;
 }
 

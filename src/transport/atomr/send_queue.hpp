@@ -3,7 +3,7 @@
 /// The encoded tells for one atomr-cluster peer.
 #include "context.hpp"
 #include "path_rules.hpp"
-#include "transport/link/room_waiters.hpp"
+#include "transport/waiting_room.hpp"
 #include "wakeup.hpp"
 #include <deque>
 #include <mutex>
@@ -12,14 +12,15 @@ namespace muster::transport::atomr {
 
 /// Any thread adds tells, and the peer's writer takes them on the Runtime's thread. As the target of routes
 /// it may outlive the transport and the Runtime.
-class SendQueue final : public TellRoute::Target {
+class SendQueue final : public TellRoute::Target,
+                        public std::enable_shared_from_this<SendQueue>,
+                        private WaitingRoom::Queues {
 public:
     /// Whole frames, from the start of a buffer.
     struct Chunk {
         Slice bytes;
         std::size_t tells = 0;
     };
-    using Done = UniqueFunction<void(TellResult)>;
 
     /// Notifies `ready` when the queue is no longer empty.
     SendQueue(Context& context, net::Notifier& ready);
@@ -27,7 +28,7 @@ public:
     TellResult tell(const Tell& tell) override;
     result<void> when_room(const Tell& refused, UniqueFunction<void()> callback) override;
     /// As ClusterTransport::tell_when_room. Only before detach().
-    void tell_when_room(const Tell& tell, Done done);
+    WaitTicket tell_when_room(const Tell& tell, WaitTicket::Done done, WaitKind kind);
 
     bool empty() const;
     /// The oldest chunk. Its bytes count against the limit until release().
@@ -42,18 +43,16 @@ public:
     void detach();
 
 private:
-    struct Waiting {
-        Chunk frame;
-        Done done;
-        std::size_t memory_bytes() const noexcept { return sizeof(Waiting) + frame.bytes.size(); }
-    };
-    // The first four need the mutex.
-    TellResult try_append(Tell& tell);
+    WaitTicket::Done withdraw(WaitingRoom::Number number);
+    // These need the mutex.
+    TellResult try_append(const Tell& tell);
+    TellResult append(const Tell& tell, bool is_its_turn);
+    WaitingRoom::Queue queue_of(const WaitingRoom::Call& /*call*/) noexcept override { return 0; }
+    std::optional<TellResult> offer(const WaitingRoom::Call& call) override;
     bool has_room(std::size_t frame_bytes) const noexcept;
-    void charge(std::size_t frame_bytes);
-    void report_room();
+    /// Admits what fits, and completes the calls that have ended. Destroy the result without the mutex.
+    WaitingRoom::Calls admit();
     TellResult counted(TellResult result) const;
-    void complete(Done done, TellResult result);
 
     const std::shared_ptr<Wakeup> wakeup_;
     mutable std::mutex mutex_;
@@ -61,9 +60,7 @@ private:
     SenderRewriter senders_;
     std::deque<Chunk> chunks_;
     std::size_t bytes_ = 0; ///< of chunks_, and of the chunk that is being written
-    std::deque<Waiting> waiting_;
-    std::size_t waiting_bytes_ = 0;
-    std::vector<RoomWaiter> room_waiters_;
+    WaitingRoom room_;
     bool is_closed_ = false;
 };
 

@@ -34,11 +34,9 @@ public:
 
 private:
     struct Mark {
-        Outbox::Progress outbox;
-        std::uint64_t large_calls = 0;
+        LaneMark queued;
         Instant progress_at;                     ///< the minimum while a dead peer is not waited for
         std::optional<std::uint64_t> consumed{}; ///< of the session's bytes, at progress_at
-        std::optional<std::uint64_t> position{}; ///< in the outbox
         std::optional<std::uint64_t> tells{};    ///< of the session, up to the last marked one
     };
 

@@ -4,7 +4,7 @@
 /// Separate lanes keep replies and priority tells from waiting behind ordinary tells. A TellRoute points to
 /// this object.
 #include "lane_queue.hpp"
-#include "paused_recipients.hpp"
+#include "pause_table.hpp"
 #include "transport/common/context.hpp"
 #include "wire/ask_path.hpp"
 #include "wire/session_frames.hpp"
@@ -20,7 +20,7 @@ public:
 
     TellResult tell(const Tell& tell) override {
         if (is_restricted()) [[unlikely]]
-            if (const std::optional<TellResult> refused = refusal_of(tell)) return *refused;
+            if (const std::optional<TellResult> told = tell_restricted(tell)) return *told;
         if (tell.priority) [[unlikely]]
             return get(wire::Lane::Priority).tell_with_priority(tell);
         return queue_for(tell).tell(tell);
@@ -30,16 +30,9 @@ public:
     /// As tell(), for a message about a watch. Only the node's loop.
     TellResult tell_watch_message(const Tell& message);
     std::unique_ptr<Teller> teller() override;
-    result<void> when_room(const Tell& refused, UniqueFunction<void()> callback) override {
-        if (may_be_paused(refused)) return paused_->when_room({refused, std::move(callback)});
-        return queue_for(refused).when_room({refused, std::move(callback)});
-    }
-    void tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done) {
-        if (is_restricted() && is_refused_for_leave(tell)) [[unlikely]]
-            return refuse_for_leave(std::move(done));
-        if (may_be_paused(tell)) return paused_->tell_when_room(tell, std::move(done));
-        queue_for(tell).tell_when_room(tell, std::move(done), wait_limit_of(tell));
-    }
+    result<void> when_room(const Tell& refused, UniqueFunction<void()> callback) override;
+    /// As ClusterTransport::tell_when_room.
+    WaitTicket tell_when_room(const Tell& tell, WaitTicket::Done done, WaitKind kind);
     wire::Lane lane_for(const Tell& tell) const noexcept {
         if (tell.priority) [[unlikely]]
             return wire::Lane::Priority;
@@ -53,7 +46,7 @@ public:
     /// Whether the peer leaves, so that the application's tells answer NoRoute. Sequentially consistent,
     /// because a Teller reads it after it has counted its batch.
     bool is_peer_leaving() const noexcept { return (restrictions_.load() & peer_leaves) != 0; }
-    /// False if refusal_of() is empty for every tell.
+    /// False if refusal_of() is empty for every tell, and none waits for room.
     bool is_restricted() const noexcept { return restrictions() != 0; }
     /// Whether the recipient of `tell` is paused.
     bool is_paused(const Tell& tell) const {
@@ -64,28 +57,21 @@ public:
     /// When the peer begins to leave, the calls that wait for a paused recipient or for room in the ordinary
     /// lane fail. Runtime's thread.
     void set_peer_leaving(bool is_leaving);
-    /// As PausedRecipients::take_refusals(). Runtime's thread.
-    PausedRecipients::Refusals take_paused_refusals() {
-        return paused_ ? paused_->take_refusals() : PausedRecipients::Refusals{};
+    /// As PauseTable::take_refusals(). Runtime's thread.
+    PauseTable::Refusals take_paused_refusals() {
+        return paused_ ? paused_->take_refusals() : PauseTable::Refusals{};
     }
-    /// As PausedRecipients::update_rules(). Closed queues take no rules, and neither do those to a peer that
+    /// As PauseTable::update(). Closed queues take no rules, and neither do those to a peer that
     /// leaves.
     void update_pause_rules(const wire::PauseRules& rules, const wire::ChangedPatterns& changed);
     void clear_pause_rules();
     /// Whether the next update has to cover all rules, because the queues have not kept the earlier ones.
     bool needs_all_pause_rules() const noexcept { return needs_all_pause_rules_; }
-    /// As PausedRecipients::longest_awaited().
-    std::optional<std::string> longest_awaited_pause() const {
-        return has_pauses() ? paused_->longest_awaited() : std::nullopt;
-    }
-    /// As PausedRecipients::send_waiting().
-    void send_paused_tells() {
-        if (has_pauses()) paused_->send_waiting();
-    }
-    /// As PausedRecipients::drop_waiting().
-    std::size_t drop_paused_tells(TellResult result) {
-        return has_pauses() ? paused_->drop_waiting(result) : 0;
-    }
+    /// The paused path or prefix for which a tell has waited longest.
+    std::optional<std::string> longest_awaited_pause();
+    /// Sends the tells that wait for paused recipients. Their calls go on waiting, so their senders stay
+    /// stopped.
+    void send_paused_tells();
 
     LaneQueue& get(wire::Lane lane) {
         LaneQueue* const queue = find(lane);
@@ -134,17 +120,24 @@ public:
         for_each([](LaneQueue& queue) { queue.wake(); });
     }
     void trim() const {
-        for_each([](LaneQueue& queue) { queue.outbox().trim(); });
+        for_each([](LaneQueue& queue) { queue.trim(); });
     }
 
 private:
     // The bits of restrictions_.
     static constexpr std::uint8_t pauses_recipients = 1;
     static constexpr std::uint8_t peer_leaves = 2;
+    /// For LaneQueue::has_waiting(), so that a plain tell needs no load of its own for that.
+    static constexpr std::uint8_t waiting_bit(wire::Lane lane) noexcept {
+        return static_cast<std::uint8_t>(4U << static_cast<unsigned>(lane));
+    }
 
     std::uint8_t restrictions() const noexcept { return restrictions_.load(std::memory_order_acquire); }
     void set_restriction(std::uint8_t bit, bool is_set) noexcept {
-        restrictions_ = static_cast<std::uint8_t>(is_set ? restrictions() | bit : restrictions() & ~bit);
+        if (is_set)
+            restrictions_ |= bit;
+        else
+            restrictions_ &= static_cast<std::uint8_t>(~bit);
     }
     /// The path of an ask is never in a slab, so the text of an ActorAddress is not read.
     static bool is_reply(const Tell& tell) noexcept {
@@ -156,12 +149,18 @@ private:
         return has_pauses() && lane_for(tell) == wire::Lane::Ordinary;
     }
     bool is_refused_for_leave(const Tell& tell) const noexcept;
-    void refuse_for_leave(UniqueFunction<void(TellResult)> done);
+    PauseTable* pauses_for(const Tell& tell) const noexcept {
+        return may_be_paused(tell) ? paused_.get() : nullptr;
+    }
+    /// Call it after the look at the pauses, whose tells may just have begun to wait for room.
+    bool has_waiting() const noexcept { return (restrictions() & ~(pauses_recipients | peer_leaves)) != 0; }
+    /// Nothing if the tell may go the usual way.
+    std::optional<TellResult> tell_restricted(const Tell& tell);
     TellBatchResult tell_batch_by_lane(std::span<const Tell> tells);
     LaneQueue& make(wire::Lane lane);
 
     // These come first, because they fill the last word of the base class.
-    std::atomic<std::uint8_t> restrictions_{0}; ///< only the Runtime's thread writes it
+    std::atomic<std::uint8_t> restrictions_{0};
     bool is_fair_ = true; ///< all lanes but the priority lane, unless the queues lead to this node
     bool needs_all_pause_rules_ = true; ///< the Runtime's thread
 
@@ -169,10 +168,12 @@ private:
     const std::shared_ptr<Lifeline> lifeline_;
     const std::size_t priority_bytes_max_;
     const std::size_t tell_bytes_max_;
+    const std::size_t waiting_tells_max_;
+    const std::size_t waiting_bytes_max_;
     const std::shared_ptr<ChunkPool> chunks_;
     const Outbox::Limits limits_;
     wire::PerLane<std::atomic<LaneQueue*>> lanes_; ///< owned
-    std::unique_ptr<PausedRecipients> paused_;     ///< made at the first pause, and published by its bit
+    std::unique_ptr<PauseTable> paused_;           ///< made at the first pause, and published by its bit
 
     BriefMutex mutex_; ///< for the state that a new lane has to catch up with, below
     std::optional<LaneTerms> terms_;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "watch_messages.hpp"
 
+#include "lane_queue.hpp"
 #include <algorithm>
 #include <muster/wire/frame.hpp>
 
@@ -8,17 +9,15 @@ namespace muster::transport {
 
 Outbox::Put WatchMessages::put(const Tell& message, const LargeTellsAhead& large) {
     const std::scoped_lock lock{mutex_};
-    if (outbox_.probe(0) == Outbox::Put::Closed) return Outbox::Put::Closed;
+    if (lane_.outbox().probe(0) == Outbox::Put::Closed) return Outbox::Put::Closed;
     if (bytes_ >= bytes_max) return Outbox::Put::Full;
 
-    const Outbox::Progress before = outbox_.progress();
     messages_.push_back({.frame = whole_frame_of(message, wire::tell_frame_bytes(message)),
-                         .waited = before.waited,
-                         .position = before.accepted,
+                         .own = lane_.mark_tells(),
                          .large = large,
-                         .large_calls = {}});
+                         .large_marks = {}});
     for (const wire::Lane lane : wire::all_lanes)
-        if (large[lane] != nullptr) messages_.back().large_calls[lane] = large[lane]->calls();
+        if (large[lane] != nullptr) messages_.back().large_marks[lane] = large[lane]->mark_tells();
     bytes_ += sizeof(Message) + messages_.back().frame.size();
     place_admitted();
     // The writer may have taken all predecessors meanwhile, and gone to sleep.
@@ -31,21 +30,18 @@ void WatchMessages::find_places() {
 }
 
 void WatchMessages::place_admitted() {
-    for (; placed_ != messages_.size(); ++placed_) {
-        Message& message = messages_[placed_];
-        const std::optional<std::uint64_t> end = outbox_.end_of_waited(message.waited);
-        if (!end) return;
-        message.position = std::max(message.position, *end);
-    }
+    while (placed_ != messages_.size() && lane_.place(messages_[placed_].own)) ++placed_;
 }
 
 bool WatchMessages::is_first_due() {
     place_admitted();
     if (placed_ == 0) return false;
-    const Message& first = messages_.front();
-    return outbox_.progress().has_passed(first.position) &&
+    Message& first = messages_.front();
+    return lane_.outbox().progress().has_passed(first.own.position) &&
            std::ranges::all_of(wire::all_lanes, [&](wire::Lane lane) {
-               return first.large[lane] == nullptr || first.large[lane]->has_taken(first.large_calls[lane]);
+               LaneQueue* const queue = first.large[lane];
+               LaneMark& mark = first.large_marks[lane];
+               return queue == nullptr || (queue->place(mark) && queue->large().has_taken(mark.large_calls));
            });
 }
 

@@ -7,7 +7,7 @@
 /// keeps those queues busy for as long as it lasts. So a message remembers what was queued or waiting when it
 /// came, and leaves once the writer has taken that. The messages keep their order, and take no room from
 /// tells.
-#include "large_tells.hpp"
+#include "lane_mark.hpp"
 #include "outbox.hpp"
 #include "wire/session_frames.hpp"
 #include <atomic>
@@ -20,24 +20,26 @@
 
 namespace muster::transport {
 
+class LaneQueue;
+
 /// Thread-safe.
 class WatchMessages {
 public:
     /// Beyond it, put() refuses, and the node tries again.
     static constexpr std::size_t bytes_max = 4 * 1024 * 1024;
 
-    /// The fragmented tells of each lane that a message must follow; null where there are none.
-    using LargeTellsAhead = wire::PerLane<LargeTells*>;
+    /// The lanes whose fragmented and waiting tells a message must follow; null where there are none.
+    using LargeTellsAhead = wire::PerLane<LaneQueue*>;
 
-    /// `outbox` must live as long, and so must all lanes.
-    explicit WatchMessages(Outbox& outbox) noexcept : outbox_(outbox) {}
+    /// All lanes must live as long.
+    explicit WatchMessages(LaneQueue& lane) noexcept : lane_(lane) {}
 
     /// Queues a sendable message.
     Outbox::Put put(const Tell& message, const LargeTellsAhead& large);
     bool any() const noexcept { return bytes_.load(std::memory_order_relaxed) != 0; }
 
     // --- the writer
-    /// The outbox has admitted tells that waited for room.
+    /// The lane has admitted tells that waited for room.
     void find_places();
     bool has_due();
     /// Appends the messages whose predecessors were taken.
@@ -49,10 +51,9 @@ public:
 private:
     struct Message {
         Slice frame;
-        std::uint64_t waited = 0;   ///< Outbox::Progress::waited at its put()
-        std::uint64_t position = 0; ///< in the outbox; final once it has its place
+        LaneMark own; ///< of its lane, at its put()
         LargeTellsAhead large;
-        wire::PerLane<std::uint64_t> large_calls; ///< LargeTells::calls() at its put()
+        wire::PerLane<LaneMark> large_marks;
     };
 
     // Under mutex_:
@@ -60,7 +61,7 @@ private:
     bool is_first_due();
     void pop() noexcept;
 
-    Outbox& outbox_;
+    LaneQueue& lane_;
     std::atomic<std::size_t> bytes_{0}; ///< written under mutex_
     std::mutex mutex_;                  ///< taken before those of the queues
     std::deque<Message> messages_;
