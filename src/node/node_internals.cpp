@@ -228,17 +228,20 @@ std::size_t NodeInternals::Messenger::priority_bytes_max() const noexcept {
     return port_->priority_bytes_max;
 }
 
-void NodeInternals::Messenger::tell_when_room(const Address& to, const Tell& message,
-                                              UniqueFunction<void(result<void>)> done) const {
+WaitTicket NodeInternals::Messenger::tell_when_room(const Address& to, const Tell& message,
+                                                    UniqueFunction<void(result<void>)> done) const {
     const auto outcome_of = [](TellResult told, const Address& node) {
         return told == TellResult::Queued ? result<void>{} : tell_error(told, node.to_string());
     };
+    WaitTicket ticket;
     port_->node.pass([&](net::Runtime&, const Sender& sender) {
         if (const auto told = sender.try_tell(to, message)) return done(outcome_of(*told, to));
-        sender.tell_when_room(to, message, [outcome_of, to, done = std::move(done)](TellResult told) mutable {
-            done(outcome_of(told, to));
-        });
+        ticket = sender.tell_when_room(to, message,
+                                       [outcome_of, to, done = std::move(done)](TellResult told) mutable {
+                                           done(outcome_of(told, to));
+                                       });
     });
+    return ticket;
 }
 
 bool NodeInternals::Messenger::is_leaving(const Address& node) const {

@@ -112,8 +112,8 @@ public:
         std::size_t priority_bytes_max() const noexcept;
         /// As ClusterDaemonHandle::async_tell. `done` may be called inside this call, and is not called once
         /// the node has ended.
-        void tell_when_room(const Address& to, const Tell& message,
-                            UniqueFunction<void(result<void>)> done) const;
+        WaitTicket tell_when_room(const Address& to, const Tell& message,
+                                  UniqueFunction<void(result<void>)> done) const;
         /// Whether tells to that node are refused because it leaves or has left.
         bool is_leaving(const Address& node) const;
 

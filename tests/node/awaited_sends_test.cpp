@@ -111,8 +111,9 @@ TEST_P(AwaitedSends, WaitForRoomInOrderAndCountNoRefusal) {
     EXPECT_EQ(metric(0, "transport.tells.refused.full"), 0);
 }
 
-TEST_P(AwaitedSends, CanBeCancelledWhileTheyWait) {
+TEST_P(AwaitedSends, CanBeCancelledWhileTheyWaitAndAreThenNotSent) {
     start(small_queues);
+    const Registration handler = count_in_order();
     cut(0, 1);
     boost::asio::cancellation_signal signal;
     boost::asio::co_spawn(loop().executor(), send(first, 1000, kib),
@@ -122,6 +123,9 @@ TEST_P(AwaitedSends, CanBeCancelledWhileTheyWait) {
     signal.emit(boost::asio::cancellation_type::terminal);
     world.network.run_for(10ms);
     EXPECT_EQ(first.error, Errc::cancelled);
+    world.heal();
+    world.network.run_for(3s);
+    EXPECT_EQ(arrived, first.sent);
 }
 
 TEST_P(AwaitedSends, ReportAnErrorThatNeedsNoWait) {

@@ -127,7 +127,7 @@ TEST_F(InProcessNodes, AWaitEndsEvenIfTheReceiversLoopIsStuck) {
     EXPECT_EQ(errors, std::vector{Errc::limit_reached});
 }
 
-TEST_F(InProcessNodes, AWorkersLocalTellDoesNotOvertakeOneThatWaitsForAnotherRecipient) {
+TEST_F(InProcessNodes, AWorkersLocalTellOvertakesOneThatWaitsForAnotherRecipient) {
     const Registration full =
         nodes[1].receive("/user/full", recorder(), {.tells_max = 1, .worker = 1}).value();
     const Registration other = nodes[1].receive("/user/other", recorder(), on_worker(0)).value();
@@ -142,8 +142,8 @@ TEST_F(InProcessNodes, AWorkersLocalTellDoesNotOvertakeOneThatWaitsForAnotherRec
     network.run_for(100ms);
     stalled.resume();
     network.run_for(100ms);
-    EXPECT_EQ(later, TellResult::Full);
-    EXPECT_EQ(handled, (std::vector{0, 1}));
+    EXPECT_EQ(later, TellResult::Queued);
+    EXPECT_EQ(handled, (std::vector{2, 0, 1}));
 }
 
 TEST_F(InProcessNodes, ABystanderDoesNotWait) {

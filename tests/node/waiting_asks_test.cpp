@@ -224,17 +224,20 @@ TEST_F(AsksAtAFullQueue, WaitNoLongerThanTheirTimeout) {
     world->run_for(510ms);
     ASSERT_EQ(errors.size(), 12U);
     EXPECT_EQ(errors.back().code, Errc::timed_out);
-    EXPECT_THAT(errors.back().advice, HasSubstr("the ask may have run"));
+    EXPECT_THAT(errors, testing::Contains(testing::Field(&Error::advice, HasSubstr("the ask may have run"))));
+    EXPECT_THAT(errors, testing::Contains(testing::Field(&Error::advice, HasSubstr("the ask has not run"))));
 }
 
-TEST_F(AsksAtAFullQueue, ThatAreSentAfterTheirTimeoutDoNotRunAndKeepNoRoom) {
+TEST_F(AsksAtAFullQueue, AreNotSentAfterTheirTimeoutAndKeepNoRoom) {
+    options.config.daemon.asks_expire = false;
     start();
     world->pause(1, 2s);
     for (int i = 0; i < 32; ++i) ask_later(at(1, "/store"), mebibyte, 500ms);
     world->run_for(4s);
     ASSERT_EQ(errors.size(), 32U);
-    for (const Error& why : errors) EXPECT_THAT(why.advice, HasSubstr("the ask may have run"));
-    EXPECT_THAT(arrived, testing::IsEmpty());
+    const auto may_have_run = [](const Error& why) { return why.advice.ends_with("the ask may have run"); };
+    EXPECT_EQ(std::ranges::count_if(errors, may_have_run), std::ssize(arrived));
+    EXPECT_LE(arrived.size(), 9U); // those that were queued
 
     errors.clear();
     for (int i = 0; i < 32; ++i) ask_later(at(1, "/store"), mebibyte);

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Pauses that begin and end while other threads send.
 #include "running_node.hpp"
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/bind_executor.hpp>
+#include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/io_context.hpp>
 #include <gtest/gtest.h>
 #include <thread>
@@ -56,6 +59,51 @@ TEST(PauseThreads, NoTellPassesOneThatWaitsForItsRecipient) {
         executor.restart();
         executor.poll();
     }
+}
+
+TEST(PauseThreads, ATellWhoseCancellationRacesWithItsAdmissionArrivesExactlyIfItSucceeds) {
+    constexpr std::size_t senders = 3;
+    std::atomic<std::size_t> succeeded{0};
+    std::atomic<std::size_t> handled{0};
+    TcpTransportOptions transport;
+    transport.association_bytes_max = std::size_t{16} << 10;
+    RunningNode receiver{nullptr, 0, transport};
+    RunningNode peer{&receiver, 0, transport};
+    const auto handle = [&](const Delivery& tell) {
+        if (tell.is_question())
+            tell.reply({});
+        else
+            ++handled;
+    };
+    const Registration counter = receiver.node->receive("/counter", handle).value();
+    const ActorAddress to = receiver.node->actor("/counter");
+
+    const auto send = [&] {
+        const std::string payload(6000, ' ');
+        const auto note = [&](const result<void>& told) {
+            EXPECT_TRUE(told || told.error() == Errc::cancelled);
+            if (told) ++succeeded;
+        };
+        for (int round = 0; round < 200; ++round) {
+            boost::asio::io_context own;
+            std::array<boost::asio::cancellation_signal, 6> signals;
+            for (boost::asio::cancellation_signal& signal : signals)
+                peer.node->async_tell(
+                    to, text(payload),
+                    boost::asio::bind_cancellation_slot(
+                        signal.slot(), boost::asio::bind_executor(own.get_executor(), note)));
+            // The last one stays, so that the queue is emptied while the others are cancelled.
+            for (std::size_t i = 0; i + 1 < signals.size(); ++i, std::this_thread::yield())
+                signals.at(i).emit(boost::asio::cancellation_type::terminal);
+            own.run();
+        }
+    };
+    {
+        std::array<std::jthread, senders> threads;
+        for (std::jthread& thread : threads) thread = std::jthread{send};
+    }
+    EXPECT_TRUE(peer.node->async_ask(to, {}, std::chrono::seconds{60}, boost::asio::use_future).get());
+    EXPECT_EQ(handled, succeeded);
 }
 
 } // namespace

@@ -18,6 +18,7 @@
 #include <muster/node/completion.hpp>
 #include <muster/node/dispatcher.hpp>
 #include <muster/time.hpp>
+#include <muster/transport/transport.hpp>
 #include <mutex>
 #include <optional>
 #include <span>
@@ -97,6 +98,9 @@ public:
     std::pair<Asker, Instant> withdraw(std::uint64_t number);
     /// Adds the local asks to node.asks, which add() leaves out because all loops share that counter.
     void count_local();
+    /// The ask waits for room. If it fails or is cancelled meanwhile, it is withdrawn, and its error says
+    /// that it has not run. At most once for each asker.
+    void set_ticket(std::uint64_t number, const WaitTicket& ticket);
     /// Ends a question that was never told.
     void fail(std::uint64_t number, Error why);
     /// An answer has come. It is counted and dropped when nobody waits for it, or another node was asked.

@@ -29,6 +29,7 @@ bool AwaitedSend::is_over() const noexcept {
 
 void AwaitedSend::forward_to(SendCaller waiter) {
     waiter_ = std::move(waiter);
+    pass_withdrawal_to(*waiter_);
     const unsigned state = state_.fetch_or(is_forwarded, std::memory_order_acq_rel);
     if ((state & is_stored) != 0) waiter_->complete(take_outcome());
 }
