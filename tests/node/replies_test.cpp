@@ -165,7 +165,7 @@ TEST_F(WaitingReplies, FailTheirAsksAtTheDeadline) {
     EXPECT_EQ(metric(1, "node.replies.waiting_bytes"), 0);
     world.heal();
     ASSERT_TRUE(wait_for(asks, 10));
-    EXPECT_GE(asks.errors[Errc::timed_out], 4U) << "the transport has kept the first one that waited";
+    EXPECT_EQ(asks.errors[Errc::timed_out], 5U) << "a reply that has timed out is not sent";
     EXPECT_EQ(asks.errors[Errc::timed_out] + asks.succeeded, 10U);
     EXPECT_THAT(asks.last_error, testing::HasSubstr("no room for the reply"));
 }

@@ -19,7 +19,7 @@
 namespace muster {
 
 /// Waiting replies form one queue per peer and lane. Only the first of a queue is passed to
-/// ClusterTransport::tell_when_room, because that call has no deadline and cannot be withdrawn.
+/// ClusterTransport::tell_when_room, so that the queues of a lane take turns there.
 ///
 /// With fair queues a lane has one queue per size class, so a reply waits only behind those of about its own
 /// size. All waiting replies to one recipient are in one queue, because the first reply to an ask counts.
@@ -101,10 +101,11 @@ private:
     bool is_within_share(const PeerLane& lane, std::size_t more_bytes) const;
     bool has_room(std::size_t lane_bytes, std::size_t more_bytes) const noexcept;
     bool enqueue(const Address& to, const Tell& reply, const Wait& wait);
-    void pump_after(Duration delay, const Key& key);
+    void post_pump(const Key& key);
     void pump(const Key& key);
     WaitingPtr first_or_erase(const Key& key);
     void on_room(const Key& key, const WaitingPtr& offered, TellResult result);
+    void expire(const WaitingPtr& waiting);
     void finish(const WaitingPtr& waiting, std::optional<Drop> drop);
     void report(const Address& to, const Tell& reply, Drop drop, const Caller& caller);
     void send_notice(const Address& to, Tell notice);
