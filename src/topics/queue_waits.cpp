@@ -5,28 +5,30 @@
 
 namespace muster::topics {
 
-void QueueWaits::add(const UniqueAddress& node, const std::shared_ptr<Wait>& wait) {
-    const std::scoped_lock lock{mutex_};
-    sweep_.sweep_if_reached(entries_, [](const Entry& entry) { return entry.wait.expired(); });
-    entries_.push_back({node, wait});
-    fail_if_unreachable(entries_.back());
+void QueueWaits::add(const UniqueAddress& node, const std::shared_ptr<Publication>& publication,
+                     WaitTicket ticket) {
+    std::unique_lock lock{mutex_};
+    sweep_.sweep_if_reached(entries_, [](const Entry& entry) { return entry.publication.expired(); });
+    if (!is_unreachable(node)) return entries_.push_back({node, publication, std::move(ticket)});
+    lock.unlock();
+    fail_if_waiting(ticket, TellResult::Unreachable);
 }
 
 void QueueWaits::on_reachability(const Reachability& reachability, std::vector<UniqueAddress> silent,
                                  const UniqueAddress& self) {
-    const std::scoped_lock lock{mutex_};
+    std::vector<WaitTicket> failed;
+    std::unique_lock lock{mutex_};
     reachability_ = reachability;
     silent_ = std::move(silent);
     self_ = self;
-    for (const Entry& entry : entries_) fail_if_unreachable(entry);
+    for (Entry& entry : entries_)
+        if (is_unreachable(entry.node)) failed.push_back(std::exchange(entry.ticket, {}));
+    lock.unlock();
+    for (const WaitTicket& ticket : failed) fail_if_waiting(ticket, TellResult::Unreachable);
 }
 
-void QueueWaits::fail_if_unreachable(const Entry& entry) const {
-    if (entry.node == self_) return;
-    if (reachability_.is_reachable(entry.node) && !std::ranges::binary_search(silent_, entry.node)) return;
-    if (const std::shared_ptr<Wait> wait = entry.wait.lock())
-        wait->settle(Error{Errc::unreachable, entry.node.address().to_string(),
-                           "the subscribing node is unreachable, and the queue of tells to it is full"});
+bool QueueWaits::is_unreachable(const UniqueAddress& node) const {
+    return node != self_ && (!reachability_.is_reachable(node) || std::ranges::binary_search(silent_, node));
 }
 
 } // namespace muster::topics

@@ -1,12 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Releases the publications that skip unreachable nodes from their wait for the transport's queue.
-///
-/// Other tells can fill that queue although the window has room. A tell that waits there cannot be
-/// withdrawn, so it stays, and only its publication goes on. The windows limit the number of such tells.
+/// Withdraws the tells of publications that skip unreachable nodes from their wait for the transport's queue.
+/// Other tells can fill that queue although the window has room.
 #include "base/sweep_threshold.hpp"
 #include "publication.hpp"
-#include <atomic>
 #include <muster/cluster/state/reachability.hpp>
 #include <vector>
 
@@ -15,24 +12,8 @@ namespace muster::topics {
 /// Thread-safe.
 class QueueWaits {
 public:
-    /// One part of a publication. The callback of its tell owns it.
-    class Wait {
-    public:
-        explicit Wait(std::shared_ptr<Publication> publication) noexcept
-            : publication_(std::move(publication)) {}
-        /// Only the first call counts.
-        void settle(result<void> outcome) {
-            if (!is_settled_.exchange(true)) publication_->settle(std::move(outcome));
-        }
-        bool is_settled() const noexcept { return is_settled_; }
-
-    private:
-        const std::shared_ptr<Publication> publication_;
-        std::atomic<bool> is_settled_{false};
-    };
-
-    /// Fails `wait` when `node` is unreachable, which may be now.
-    void add(const UniqueAddress& node, const std::shared_ptr<Wait>& wait);
+    /// Ends the tell with Unreachable when `node` is unreachable, which may be now.
+    void add(const UniqueAddress& node, const std::shared_ptr<Publication>& publication, WaitTicket ticket);
     /// `silent` is NodeInternals::silent_members().
     void on_reachability(const Reachability& reachability, std::vector<UniqueAddress> silent,
                          const UniqueAddress& self);
@@ -40,11 +21,12 @@ public:
 private:
     struct Entry {
         UniqueAddress node;
-        std::weak_ptr<Wait> wait;
+        std::weak_ptr<Publication> publication;
+        WaitTicket ticket;
     };
 
     /// Under the mutex.
-    void fail_if_unreachable(const Entry& entry) const;
+    bool is_unreachable(const UniqueAddress& node) const;
 
     std::mutex mutex_;
     Reachability reachability_;

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "topic_fixture.hpp"
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/cancellation_signal.hpp>
 
 namespace muster::test {
 namespace {
@@ -109,7 +111,28 @@ TEST_F(TopicsBesideAFrozenMember, SkippingItEndsTheWaitForAQueueThatOtherTellsHa
     EXPECT_EQ(soon(outcome), "unreachable");
     EXPECT_EQ(soon(publish(skip)), "unreachable");
     world[2].runtime->resume();
-    EXPECT_TRUE(world.run_until([&] { return heard == sent && heard_by_frozen == sent; }));
+    EXPECT_TRUE(world.run_until([&] { return heard == sent && heard_by_frozen == sent - 2; }));
+    world.network.run_for(1s);
+    EXPECT_EQ(heard_by_frozen, sent - 2) << "a publication that has failed is not sent there";
+}
+
+TEST_F(TopicsBesideAFrozenMember, ACancelledPublicationIsWithdrawnFromTheQueue) {
+    const std::string bytes(10'000, ' ');
+    const Tell other{.target_path = "/user/other", .payload = payload_of(bytes)};
+    while (world[0].daemon().tell(world[2].address(), other) == TellResult::Queued) continue;
+    while (soon(publish(skip)) == "succeeded") continue;
+    const auto queued = sent;
+    for (int i = 0; i < 3; ++i) {
+        boost::asio::cancellation_signal signal;
+        topics[0]->async_publish(
+            "feed", text(next_text()),
+            boost::asio::bind_cancellation_slot(signal.slot(), [](const result<void>&) {}));
+        signal.emit(boost::asio::cancellation_type::terminal);
+    }
+    world[2].runtime->resume();
+    world.network.run_for(3s);
+    EXPECT_EQ(heard_by_frozen, queued);
+    EXPECT_EQ(soon(publish(skip)), "succeeded");
 }
 
 TEST_F(TopicsBesideAFrozenMember, ASubscriptionThatSkipsItSucceedsOnceItIsUnreachable) {
