@@ -353,14 +353,15 @@ TEST_P(Association, ReportsTheLossOfALinkAndTwoRefusedReconnectsSomeTimeApart) {
     ASSERT_TRUE(run_until([&] { return b->sink->count() == 1; }));
     ASSERT_TRUE(run_until([&] { return a->transport->traffic(b->address()).waiting_bytes == 0; }));
     const UniqueAddress gone = b->self();
+    const Instant crashed = runtime_->monotonic_now();
     crash(*b);
     std::vector<Instant> refusals;
-    // A busy loop hears of the first one late, and then the third is far enough from it.
+    // A busy loop may hear of all refusals of an I/O loop at once, but of none too early.
     ASSERT_TRUE(run_until([&] {
         refusals.clear();
         for (const auto& l : a->handler.links)
             if (l.event == LinkEvent::ReconnectRefused) refusals.push_back(l.when);
-        return refusals.size() >= 2 && refusals.back() - refusals.front() >= 20ms;
+        return refusals.size() >= 2 && refusals.back() - crashed >= 20ms;
     }));
     if (GetParam().simulated) EXPECT_GE(refusals[1] - refusals[0], 20ms);
     EXPECT_EQ(a->handler.count(LinkEvent::EndedWithoutGoodbye), 1U);
