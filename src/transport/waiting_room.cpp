@@ -22,6 +22,12 @@ NamedParty waiting_party_of(const Tell& tell, const std::optional<std::string>& 
     return party_named(pause ? std::string_view{*pause} : wire::handler_path_of(tell.target_path));
 }
 
+bool admits_waiting(WaitingRoom::Kind kind, const PartyHoldings<NamedParty>& held, NamedParty party,
+                    std::size_t amount, std::size_t limit) noexcept {
+    if (kind == WaitingRoom::Kind::Ask) limit -= limit / 4; // so that a flood of asks fails no awaited tell
+    return fits_or_has_share(held.of(party) + amount, held.total() + amount, limit, reserve_beside(limit));
+}
+
 } // namespace
 
 WaitingRoom::Calls WaitingRoom::call_to_send(const Tell& tell, WaitKind kind, WaitTicket::Done done) {
@@ -64,14 +70,9 @@ bool WaitingRoom::fits(Kind kind, const Tell& tell, std::size_t bytes,
         return false;
 
     const NamedParty party = waiting_party_of(tell, pause);
-    const auto admits = [&](const PartyHoldings<NamedParty>& held, std::size_t amount, std::size_t limit) {
-        if (kind == Kind::Ask) limit -= limit / 4; // so that a flood of asks fails no awaited tell
-        return fits_or_has_share(held.of(party) + amount, held.total() + amount, limit,
-                                 reserve_beside(limit));
-    };
-    // One tell may be larger than the limit.
-    return admits(tells_, 1, limits_.tells_max) &&
-           (bytes_.total() == 0 || admits(bytes_, bytes, limits_.bytes_max));
+    return admits_waiting(kind, tells_, party, 1, limits_.tells_max) &&
+           (admits_waiting(kind, bytes_, party, bytes, limits_.bytes_max) ||
+            (uncharged_ == 0 && bytes > bytes_.of(party)));
 }
 
 WaitingRoom::Number WaitingRoom::add(Calls& one, const std::optional<std::string>& pause) {
@@ -105,6 +106,10 @@ void WaitingRoom::charge(Place call) {
     if (call->kind_ == Kind::Ask) asks_.emplace(start_of_ask(call->tell()), call->number_);
     tells_.add(call->party_);
     call->is_in_tells_ = true;
+    if (!admits_waiting(call->kind_, bytes_, call->party_, call->bytes_, limits_.bytes_max)) {
+        uncharged_ = call->number_;
+        return;
+    }
     bytes_.add(call->party_, call->bytes_);
     call->is_in_bytes_ = true;
 }
@@ -229,6 +234,7 @@ void WaitingRoom::end(Place call, TellResult result, Calls& to) noexcept {
     if (call->kind_ == Kind::Ask) asks_.erase({start_of_ask(call->tell()), call->number_});
     if (call->is_in_tells_) tells_.remove(call->party_);
     if (call->is_in_bytes_) bytes_.remove(call->party_, call->bytes_);
+    if (uncharged_ == call->number_) uncharged_ = 0;
     call->result_ = result;
     if (call->list_ != &to) move(call, to);
 }

@@ -136,6 +136,9 @@ private:
     std::set<std::pair<Instant, Number>> asks_; ///< by the time at which they began
     PartyHoldings<NamedParty> tells_;
     PartyHoldings<NamedParty> bytes_;
+    /// One tell whose bytes do not fit may wait outside bytes_, if it is more than its recipient has there.
+    /// Otherwise a tell above the limit and the tells beside it would refuse each other. 0 if there is none.
+    Number uncharged_ = 0;
     Number last_number_ = 0;
     Turn next_turn_ = 0;
     Queue next_queue_ = 0; ///< where admit() goes on

@@ -124,8 +124,7 @@ TEST_F(RoomOfWaitingTells, BehavesAsAPlainListUnderRandomInputs) {
 }
 
 TEST_F(RoomOfWaitingTells, HasOneLimitForPausedLargeAndSmallTellsAndAReserveForOtherRecipients) {
-    ASSERT_NE(add("/a", 5'000'000), 0U) << "one tell may be larger than the limit";
-    ASSERT_FALSE(room.withdraw(added).empty());
+    ASSERT_NE(add("/huge", 5'000'000), 0U); // the one tell that may wait beyond the limit
     ASSERT_NE(add("/a", 900'000, "/a"), 0U);
     ASSERT_NE(add("/b", 90'000), 0U);
     EXPECT_EQ(add("/a", 20'000), 0U);
@@ -138,6 +137,17 @@ TEST_F(RoomOfWaitingTells, HasOneLimitForPausedLargeAndSmallTellsAndAReserveForO
     while (add("/a") != 0) ++tells;
     EXPECT_EQ(tells, 2000U);
     EXPECT_NE(add("/b"), 0U);
+}
+
+TEST_F(RoomOfWaitingTells, LetsOneTellAboveTheLimitWaitBesideOthers) {
+    ASSERT_NE(add("/small"), 0U);
+    const Number huge = add("/huge", 5'000'000);
+    ASSERT_NE(huge, 0U);
+    EXPECT_NE(add("/small", 900'000), 0U);
+    EXPECT_EQ(add("/huge", 5'000'000), 0U);
+    ASSERT_FALSE(room.withdraw(huge).empty());
+    EXPECT_EQ(add("/small", 900'000), 0U) << "a flood does not get that place";
+    EXPECT_NE(add("/huge", 5'000'000), 0U);
 }
 
 TEST_F(RoomOfWaitingTells, RefusesTheAsksThatWouldWaitInVainOrCrowdOutTells) {
