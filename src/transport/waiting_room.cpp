@@ -25,7 +25,8 @@ NamedParty waiting_party_of(const Tell& tell, const std::optional<std::string>& 
 bool admits_waiting(WaitingRoom::Kind kind, const PartyHoldings<NamedParty>& held, NamedParty party,
                     std::size_t amount, std::size_t limit) noexcept {
     if (kind == WaitingRoom::Kind::Ask) limit -= limit / 4; // so that a flood of asks fails no awaited tell
-    return fits_or_has_share(held.of(party) + amount, held.total() + amount, limit, reserve_beside(limit));
+    // A hung recipient may keep the whole limit for ever, so a small reserve would become the others' limit.
+    return fits_or_has_share(held.of(party) + amount, held.total() + amount, limit, limit);
 }
 
 } // namespace

@@ -127,8 +127,8 @@ TEST_F(RoomOfWaitingTells, HasOneLimitForPausedLargeAndSmallTellsAndAReserveForO
     ASSERT_NE(add("/huge", 5'000'000), 0U); // the one tell that may wait beyond the limit
     ASSERT_NE(add("/a", 900'000, "/a"), 0U);
     ASSERT_NE(add("/b", 90'000), 0U);
-    EXPECT_EQ(add("/a", 20'000), 0U);
-    EXPECT_EQ(add("/c", 200'000), 0U);
+    EXPECT_EQ(add("/a", 120'000), 0U);
+    EXPECT_EQ(add("/c", 600'000), 0U);
     EXPECT_NE(add("/c", 20'000), 0U);
     EXPECT_NE(add("/a", 5'000'000, {}, {}, WaitKind::Reply), 0U);
 
@@ -148,6 +148,16 @@ TEST_F(RoomOfWaitingTells, LetsOneTellAboveTheLimitWaitBesideOthers) {
     ASSERT_FALSE(room.withdraw(huge).empty());
     EXPECT_EQ(add("/small", 900'000), 0U) << "a flood does not get that place";
     EXPECT_NE(add("/huge", 5'000'000), 0U);
+}
+
+TEST_F(RoomOfWaitingTells, LeavesHalfOfTheLimitToTellsAndAQuarterToAsksBesideAHungRecipient) {
+    using std::chrono::seconds;
+    while (add("/hung", 0, "/hung") != 0) continue;
+    std::size_t waiting = 0;
+    while (ask(seconds{1}, seconds{8}) != 0) ++waiting;
+    EXPECT_EQ(waiting, 500U);
+    while (add("/asked") != 0) ++waiting;
+    EXPECT_EQ(waiting, 1000U);
 }
 
 TEST_F(RoomOfWaitingTells, RefusesTheAsksThatWouldWaitInVainOrCrowdOutTells) {
