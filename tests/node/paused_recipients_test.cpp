@@ -446,6 +446,25 @@ TEST_F(PausedRecipient, DelaysNoNoticeByTheRepliesThatWaitForIt) {
     EXPECT_TRUE(world->run_until([&] { return has_notice; }, 50ms));
 }
 
+TEST_F(PausedRecipient, DelaysNoNoticeByThePriorityTellsThatWaitForIt) {
+    transport.priority_bytes_max = 64 * kib;
+    start();
+    Slow& slow = add_slow("/slow");
+    Registration watched = node(0).receive("/child", [](const Delivery&) {}).value();
+    bool has_notice = false;
+    const Registration watch =
+        node(1).watch((*world)[0].node->actor("/child"), [&](ActorFate) { has_notice = true; });
+    const std::string payload = slow.next();
+    const Tell urgent{.payload = payload_of(payload), .priority = true};
+    for (int round = 0; round < 10; ++round, world->run_for(50ms))
+        while (node(0).tell(at("/slow"), urgent) == TellResult::Queued) continue;
+    node(0).async_tell(at("/slow"), urgent,
+                       [&slow](const result<void>&) { slow.completions.emplace_back(); });
+    watched.end();
+    EXPECT_TRUE(world->run_until([&] { return has_notice; }, 50ms));
+    EXPECT_THAT(slow.completions, testing::IsEmpty());
+}
+
 TEST_F(PausedRecipient, HasALimitOfWaitingTells) {
     transport.waiting_tells_max = 1;
     Slow& slow = start_paused();
