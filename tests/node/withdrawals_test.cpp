@@ -112,5 +112,18 @@ TEST_P(Withdrawals, ACancelledAskIsNotSentAndSaysSo) {
     EXPECT_EQ(handled["ask"], 0U);
 }
 
+TEST_P(Withdrawals, ACancelledAskOfAllMembersIsNotSentWhereItWaits) {
+    as_sender([this] {
+        fill();
+        node(0).async_ask_members("/slow", message("ask"), 100 * second, {},
+                                  cancellable<result<MemberReplies<Answer>>>());
+        cancel_last();
+    });
+    catch_up();
+    ASSERT_EQ(errors.size(), 1U);
+    EXPECT_EQ(errors[0].code, Errc::cancelled);
+    EXPECT_EQ(handled["ask"], 0U);
+}
+
 } // namespace
 } // namespace muster::test
