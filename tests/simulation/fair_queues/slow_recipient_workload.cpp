@@ -2,12 +2,16 @@
 #include "slow_recipient_workload.hpp"
 
 #include "../worker_sink.hpp"
+#include "base/ask_verdict.hpp"
 #include "sim/world/checker/sessions.hpp"
 #include <array>
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/io_context.hpp>
 #include <cstring>
 #include <fmt/format.h>
 #include <muster/sim/world/checker.hpp>
+#include <set>
 
 namespace muster::sim {
 namespace {
@@ -25,7 +29,9 @@ constexpr Duration slow_period = 12s;
 constexpr Duration slow_recovery_max = 90s;
 
 /// Floods mailboxes that hang periodically, so that simulated faults meet paused recipients. The workload
-/// checks that each stream stays in order, has no unexplained gap, and resumes in the end.
+/// checks that each stream stays in order, has no unexplained gap, and resumes in the end. Beside a stream
+/// that waits, *impatient* tells are cancelled and asks time out. None that is reported as unsent may be
+/// handled.
 class SlowRecipientWorkload final : public Workload {
 public:
     SlowRecipientWorkload(World& world, const Scenario& scenario) : world_(world), s_(scenario) {
@@ -65,11 +71,14 @@ private:
         std::size_t node;
         std::uint64_t process;
         std::uint64_t number;
+        std::uint64_t impatient = 0; ///< numbers the messages that are no part of a stream
     };
+    using Payload = std::array<std::byte, slow_tell_bytes>;
     struct Stream {
         std::uint64_t sent = 0;
         bool is_waiting = false; ///< in async_tell
         bool has_failed = false; ///< an async_tell, which leaves a gap
+        std::shared_ptr<boost::asio::cancellation_signal> impatient_tell; ///< the next send() cancels it
     };
     struct Program {
         std::uint64_t number = 0;
@@ -105,14 +114,15 @@ private:
             const std::shared_ptr<Program> program = weak.lock();
             if (!program) return;
             Stream& stream = program->streams.at(to);
-            const Head head{from, program->number, stream.sent + 1};
-            std::array<std::byte, slow_tell_bytes> payload{};
-            std::memcpy(payload.data(), &head, sizeof head);
+            if (const auto signal = std::exchange(stream.impatient_tell, nullptr))
+                signal->emit(boost::asio::cancellation_type::terminal);
+            const Payload payload = payload_with({from, program->number, stream.sent + 1});
             const ActorAddress target = ActorAddress::of(world_[to].address, path_).value();
 
             const TellResult told = world_[from].daemon().tell(target, {.payload = payload});
             if (told == TellResult::Queued) ++stream.sent;
-            if (told != TellResult::Full || std::exchange(stream.is_waiting, true)) return;
+            if (told != TellResult::Full) return;
+            if (std::exchange(stream.is_waiting, true)) return send_impatient(from, target, stream);
             ++stream.sent;
             world_[from].daemon().async_tell(target, {.payload = payload},
                                              [weak, &stream](const result<void>& queued) {
@@ -123,9 +133,45 @@ private:
         });
     }
 
+    static Payload payload_with(const Head& head) {
+        Payload payload{};
+        std::memcpy(payload.data(), &head, sizeof head);
+        return payload;
+    }
+
+    /// Every fifth is an ask.
+    void send_impatient(std::size_t from, const ActorAddress& target, Stream& stream) {
+        const std::uint64_t number = ++impatient_;
+        const Payload payload = payload_with({from, 0, 0, number});
+        const std::weak_ptr<Program> weak = programs_.at(from);
+        if (number % 5 == 0) {
+            const auto note = [this, weak, number](const result<Answer>& answer) {
+                if (!weak.expired() && !answer && says_not_run(answer.error().advice)) settle(number);
+            };
+            return world_[from].daemon().async_ask(target, {.payload = payload}, 250ms, note);
+        }
+        const auto signal = std::make_shared<boost::asio::cancellation_signal>();
+        stream.impatient_tell = signal;
+        const auto note = [this, weak, number, signal](const result<void>& told) {
+            if (!weak.expired() && !told && told.error() == Errc::cancelled) settle(number);
+        };
+        world_[from].daemon().async_tell(target, {.payload = payload},
+                                         boost::asio::bind_cancellation_slot(signal->slot(), note));
+    }
+
+    /// The impatient message was handled, or reported as unsent.
+    void settle(std::uint64_t impatient) {
+        if (settled_.insert(impatient).second) return;
+        world_.checker().report(
+            "slow-recipient",
+            fmt::format("message {} was handled twice, or although its sender heard that it was not sent",
+                        impatient));
+    }
+
     void handle(std::size_t node, Program& program, const Delivery& tell) {
         Head head{};
         std::memcpy(&head, tell.payload().data(), sizeof head);
+        if (head.impatient != 0) return settle(head.impatient);
         const std::uint64_t last = std::exchange(program.handled[head.process], head.number);
         if (last == 0 || head.number == last + 1 || (head.number > last && may_have_lost(head, node))) return;
         world_.checker().report("slow-recipient", fmt::format("node {} got tell {} of node {} after tell {}",
@@ -162,6 +208,8 @@ private:
     const std::string path_ = std::string{slow_prefix} + "one";
     std::array<std::weak_ptr<Program>, slow_recipient_nodes> programs_;
     std::uint64_t processes_ = 0;
+    std::uint64_t impatient_ = 0;
+    std::set<std::uint64_t> settled_;
     bool is_finished_ = false;
 };
 
