@@ -25,7 +25,6 @@ TcpTransportOptions in_process_options() {
     TcpTransportOptions options;
     options.cluster_name = "in-process"; // a registry connects nodes of any system
     options.same_host = SameHost::Off;
-    options.association_bytes_max = InProcessClusterTransport::queue_bytes_max;
     options.handshake_timeout = std::chrono::hours{24}; // the peer has not started yet, or else it resets
     return options;
 }
@@ -164,10 +163,8 @@ TellResult InProcessClusterTransport::send_remote(const Address& to, const Tell&
         impl_->counters.tells_refused_no_route.add();
         return TellResult::NoRoute;
     }
-    transport::TellQueues& tells = association->tells();
-    if (message.priority || tells.is_peer_leaving()) return tells.tell(message);
-    // Past the pause of its recipient. A receiver without room for it withholds the lane's credit.
-    return tells.get(tells.lane_for(message)).tell(message);
+    // A receiver without room for it withholds the lane's credit.
+    return association->tells().tell_in_burst(message, queue_bytes_max);
 }
 
 void InProcessClusterTransport::shutdown(Instant deadline, UniqueFunction<void()> done) {

@@ -39,14 +39,20 @@ protected:
         config.cluster.seed_nodes = {at("bob")};
         return spawn_daemon(*runtime, std::move(transport), config).value();
     }
+    /// It has the number `sent`, and is valid until the next call.
+    Tell next_tell(std::size_t tell_bytes) {
+        block = std::to_string(sent);
+        block.resize(tell_bytes, ' ');
+        return {.target_path = "/user/a", .manifest = "block", .payload = payload_of(block)};
+    }
     void send_burst(InProcessClusterTransport& from, std::size_t tells, std::size_t tell_bytes) {
-        std::string payload(tell_bytes, ' ');
-        for (std::size_t i = 0; i < tells; ++i) {
-            const std::string number = std::to_string(sent++);
-            number.copy(payload.data(), number.size());
-            const Tell tell{.target_path = "/user/a", .manifest = "block", .payload = payload_of(payload)};
-            ASSERT_EQ(from.send_remote(at("bob"), tell), TellResult::Queued) << number;
-        }
+        for (std::size_t i = 0; i < tells; ++i, ++sent)
+            ASSERT_EQ(from.send_remote(at("bob"), next_tell(tell_bytes)), TellResult::Queued) << sent;
+    }
+    void send_one_that_waits(InProcessClusterTransport& from, std::size_t tell_bytes) {
+        const auto note = [this](TellResult told) { awaited.push_back(told); };
+        EXPECT_TRUE(static_cast<bool>(from.tell_when_room(at("bob"), next_tell(tell_bytes), note)));
+        ++sent;
     }
     void expect_burst_delivered() const {
         EXPECT_EQ(burst->count, sent);
@@ -60,6 +66,8 @@ protected:
     const std::shared_ptr<RecordingSink> recorded = std::make_shared<RecordingSink>();
     const std::shared_ptr<BurstSink> burst = std::make_shared<BurstSink>();
     std::vector<GossipPdu> inbox;
+    std::vector<TellResult> awaited;
+    std::string block;
     std::size_t sent = 0;
 };
 
@@ -84,7 +92,7 @@ TEST_F(SendRemote, ARecordingSinkKeepsABurstOf256MiBInLargeTells) {
     EXPECT_TRUE(recorded->records().back().payload.text().starts_with("255 "));
 }
 
-TEST_F(SendRemote, AFullMailboxRefusesNoTellOfABurst) {
+TEST_F(SendRemote, AFullMailboxRefusesNoTellOfABurstWhichStaysBehindAnAwaitedTell) {
     const auto ada = create(at("ada"));
     const auto sender = spawn(ada);
     auto receiver = spawn(create(at("bob")));
@@ -95,6 +103,7 @@ TEST_F(SendRemote, AFullMailboxRefusesNoTellOfABurst) {
     for (int part = 0; part < 16; ++part) {
         send_burst(*ada, 1000, burst_bytes / 16'384);
         network.run_for(10ms);
+        if (part == 3) send_one_that_waits(*ada, 100);
     }
     for (int round = 0; round < 100 && burst->count < sent; ++round) {
         stuck.restart();
@@ -102,6 +111,34 @@ TEST_F(SendRemote, AFullMailboxRefusesNoTellOfABurst) {
         network.run_for(100ms);
     }
     expect_burst_delivered();
+}
+
+TEST_F(SendRemote, AloneExceedsTheQueueOfTcpAndPassesNoTellThatWaitsForRoom) {
+    const auto ada = create(at("ada"));
+    const auto bob = create(at("bob"));
+    start(*bob, burst);
+    const std::size_t queue_bytes = TcpTransportOptions{}.association_bytes_max;
+    for (const std::size_t tell_bytes : {std::size_t{1} << 16U, std::size_t{1} << 20U}) {
+        const std::size_t first = sent;
+        while (ada->tell(at("bob"), next_tell(tell_bytes)) == TellResult::Queued)
+            ASSERT_LT((++sent - first) * tell_bytes, 2 * queue_bytes);
+        send_one_that_waits(*ada, tell_bytes);
+        send_burst(*ada, 2 * queue_bytes / tell_bytes, tell_bytes);
+        network.run_for(1s);
+        expect_burst_delivered();
+    }
+    EXPECT_EQ(awaited, std::vector(2, TellResult::Queued));
+}
+
+TEST_F(SendRemote, AnswersFullAtItsOwnLimit) {
+    const auto ada = create(at("ada"));
+    const auto bob = create(at("bob"));
+    constexpr std::size_t tell_bytes = std::size_t{4} << 20U;
+    const Slice shared = Slice::copy_of(std::string(tell_bytes, ' ')); // so that no tell is copied
+    const Tell tell{.target_path = "/user/a", .payload = shared.bytes(), .payload_owner = shared.owner()};
+    for (std::size_t bytes = 0; bytes < InProcessClusterTransport::queue_bytes_max; bytes += tell_bytes)
+        ASSERT_EQ(ada->send_remote(at("bob"), tell), TellResult::Queued);
+    EXPECT_EQ(ada->send_remote(at("bob"), tell), TellResult::Full);
 }
 
 TEST_F(SendRemote, WaitsForAReceiverThatStartsLate) {

@@ -4,6 +4,7 @@
 #include <atomic>
 #include <boost/asio/thread_pool.hpp>
 #include <boost/asio/use_future.hpp>
+#include <future>
 #include <gtest/gtest.h>
 #include <latch>
 #include <muster/atomr_cluster.hpp>
@@ -119,6 +120,49 @@ TEST(InProcessThreads, EitherEndMayBeDestroyedFirstWhileTellsFlow) {
         EXPECT_EQ(first.echoes, echoes);
         EXPECT_EQ(registry->size(), 0U);
     }
+}
+
+TEST(InProcessThreads, ABurstIsAcceptedBesideTheTellsThatAnotherThreadAwaits) {
+    struct HeldSink final : RemoteMessageSink {
+        void deliver(std::string_view /*target_path*/, std::string_view /*manifest*/,
+                     const Slice& /*payload*/, std::optional<std::string_view> /*sender_path*/) override {
+            may_go_on.wait();
+            ++tells;
+            tells.notify_all();
+        }
+        std::latch may_go_on{1};
+        std::atomic<int> tells{0};
+    };
+    constexpr int each = 300; // 18 MiB, which is more than a queue holds
+    const auto sink = std::make_shared<HeldSink>();
+    const auto registry = InProcessRegistry::create();
+    const std::array runtimes{runtime_for_one_process(), runtime_for_one_process()};
+    const Address to = address_in_one_process(1);
+    const auto sender =
+        InProcessClusterTransport::create(registry, *runtimes[0], {address_in_one_process(0), Uid{1}})
+            .value();
+    const auto receiver = InProcessClusterTransport::create(registry, *runtimes[1], {to, Uid{1}}).value();
+    receiver->start_with_inbox([](const GossipPdu&) {}, sink).value();
+    for (const auto& runtime : runtimes) runtime->start_thread();
+
+    const std::string payload(std::size_t{1} << 16U, 'x');
+    const Tell tell{.target_path = "/user/a", .payload = payload_of(payload)};
+    auto awaited = std::async(std::launch::async, [&] {
+        int queued = 0;
+        for (int i = 0; i < each; ++i) {
+            std::promise<TellResult> told;
+            std::future<TellResult> outcome = told.get_future();
+            sender->tell_when_room(to, tell,
+                                   [own = std::move(told)](TellResult r) mutable { own.set_value(r); });
+            queued += outcome.get() == TellResult::Queued ? 1 : 0;
+        }
+        return queued;
+    });
+    int queued = 0;
+    for (int i = 0; i < each; ++i) queued += sender->send_remote(to, tell) == TellResult::Queued ? 1 : 0;
+    sink->may_go_on.count_down();
+    ASSERT_EQ(queued + awaited.get(), 2 * each);
+    for (int seen = 0; (seen = sink->tells) < 2 * each;) sink->tells.wait(seen);
 }
 
 TEST(InProcessThreads, AnAdapterTakesPacketsFromOtherThreadsAlsoWhileItsRuntimeEnds) {

@@ -29,8 +29,8 @@ private:
 /// sessions, backpressure and leave. So the Runtimes of both nodes must run, and a first tell waits for a
 /// handshake, which takes some loop iterations. An address where nobody is registered refuses connections.
 ///
-/// It has the defaults of TcpTransportOptions, except that its queue to a node holds queue_bytes_max. It may
-/// send before it has started, and tells for it wait until then, for up to a day. Its peers may have any
+/// It has the default limits of TcpTransportOptions, which only send_remote() may exceed. It may send before
+/// it has started, and accepted tells for it wait until then, for up to a day. Its peers may have any
 /// address, also without a host or of another system, and may name any sender.
 class InProcessClusterTransport final : public detail::HubTransport {
 public:
@@ -60,7 +60,8 @@ public:
                                   std::shared_ptr<RemoteMessageSink> sink);
     /// atomr-cluster's tell, whose callers expect no backpressure. It accepts a burst of 256 MiB, also for a
     /// recipient whose mailbox is full, and answers Full only beyond queue_bytes_max. It answers NoRoute if
-    /// `to` is not registered. Any thread.
+    /// `to` is not registered. Awaited tells that still wait for that node may be sent ahead of it, and can
+    /// then no longer be cancelled. Any thread.
     TellResult send_remote(const Address& to, const Tell& message);
 
 private:

@@ -110,6 +110,12 @@ bool LaneWaits::place(LaneMark& mark) const {
     return true;
 }
 
+void LaneWaits::send_ahead() {
+    if (change(ReportsRoom::No,
+               [this] { room_.send_ahead([this](const Call& call) { return enter(call); }); }))
+        lane_.wake_runner();
+}
+
 // --- the Runtime's thread
 
 bool LaneWaits::admit() {
@@ -127,12 +133,6 @@ bool LaneWaits::update_pauses(PauseTable& pauses, const wire::PauseRules& rules,
     });
     if (wakes) lane_.wake_runner();
     return has_rules;
-}
-
-void LaneWaits::send_ahead() {
-    if (change(ReportsRoom::No,
-               [this] { room_.send_ahead([this](const Call& call) { return enter(call); }); }))
-        lane_.wake_runner();
 }
 
 std::size_t LaneWaits::drop(TellResult result) {

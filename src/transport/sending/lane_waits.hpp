@@ -32,6 +32,8 @@ public:
     /// As those of LaneQueue.
     LaneMark mark_tells() const;
     bool place(LaneMark& mark) const;
+    /// As that of WaitingRoom. It then admits what fits.
+    void send_ahead();
 
     // --- the Runtime's thread
     /// The queues may have room. It does not wake the writer. True if it has queued a tell.
@@ -39,8 +41,7 @@ public:
     /// As PauseTable::update(), and resumes the calls whose pause ends.
     bool update_pauses(PauseTable& pauses, const wire::PauseRules& rules,
                        const wire::ChangedPatterns& changed);
-    /// As those of WaitingRoom.
-    void send_ahead();
+    /// As that of WaitingRoom.
     std::size_t drop(TellResult result);
     void trim();
 

@@ -26,6 +26,9 @@ public:
         return queue_for(tell).tell(tell);
     }
     TellBatchResult tell_batch(std::span<const Tell> tells) override;
+    /// As tell(), but neither the lane's limit nor a pause refuses it while the lane holds less than
+    /// `bytes_max`. It sends the waiting tells first, so that it passes none.
+    TellResult tell_in_burst(const Tell& tell, std::size_t bytes_max);
     /// As tell(), for a message about a watch. Only the node's loop.
     TellResult tell_watch_message(const Tell& message);
     result<void> when_room(const Tell& refused, UniqueFunction<void()> callback) override;
