@@ -7,6 +7,7 @@
 #include "net/pipe.hpp"
 #include "net/runtime_gate.hpp"
 #include <atomic>
+#include <boost/asio/co_spawn.hpp>
 #include <chrono>
 #include <exception>
 #include <utility>
@@ -122,11 +123,13 @@ InProcessClusterTransport::~InProcessClusterTransport() {
     inbox_->calls.close();
     const bool has_runtime = inbox_->runtime_gate->pass([this](net::Runtime& runtime) {
         if (inbox_->starter == Inbox::Starter::Handler && !inbox_->has_shut_down) return;
+        Impl& hub = *impl_;
         runtime.post(
-            [&runtime, inbox = inbox_, rest = std::make_unique<HubTransport>(std::move(impl_))]() mutable {
-                HubTransport& ending = *rest;
-                ending.shutdown(runtime.monotonic_now() + last_tells_time_max,
-                                [inbox, kept = std::move(rest)] {});
+            [&hub, inbox = inbox_, rest = std::make_unique<HubTransport>(std::move(impl_))]() mutable {
+                hub.shutdown(hub.now() + last_tells_time_max, [] {});
+                // Not in that callback, which does not wait for a shutdown that has begun before.
+                boost::asio::co_spawn(hub.runtime.executor(), hub.tasks.join(),
+                                      [inbox, kept = std::move(rest)](const std::exception_ptr&) {});
             });
     });
     if (!has_runtime) keep_for_ever(std::move(impl_)); // its destructor would use the Runtime

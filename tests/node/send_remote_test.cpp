@@ -180,6 +180,20 @@ TEST_F(SendRemote, DeliversTheTellsOfASenderThatIsDestroyedBeforeTheLoopRuns) {
     }
 }
 
+TEST_F(SendRemote, DeliversTheTellsOfASenderThatIsDestroyedDuringItsShutdown) {
+    const auto bob = create(at("bob"));
+    start(*bob, burst);
+    auto ada = create(at("ada"));
+    start(*ada, nullptr);
+    send_burst(*ada, 100, 10'000);
+    bool has_ended = false;
+    ada->shutdown(runtime->monotonic_now() + 1s, [&] { has_ended = true; });
+    ada.reset();
+    network.run_for(1s);
+    expect_burst_delivered();
+    EXPECT_TRUE(has_ended);
+}
+
 TEST_F(SendRemote, ReachesASuccessorOfASenderThatNeverStarts) {
     const auto bob = create(at("bob"));
     start(*bob, burst);
