@@ -30,6 +30,17 @@ TcpTransportOptions in_process_options() {
     return options;
 }
 
+/// A Hub's destructor would use its Runtime. So this closes its routes, frees its sink and its queued tells,
+/// and keeps the rest.
+void retire_without_runtime(std::shared_ptr<transport::Hub> hub) {
+    hub->lifeline->cut();
+    hub->table().seal_routes();
+    for (const auto& association : hub->table().all())
+        association->tells().for_each([](transport::LaneQueue& queue) { queue.drop_queued(); });
+    hub->sink.reset();
+    keep_for_ever(std::move(hub));
+}
+
 /// Passes tells on until its gate closes.
 class GatedSink final : public RemoteMessageSink {
 public:
@@ -132,7 +143,7 @@ InProcessClusterTransport::~InProcessClusterTransport() {
                                       [inbox, kept = std::move(rest)](const std::exception_ptr&) {});
             });
     });
-    if (!has_runtime) keep_for_ever(std::move(impl_)); // its destructor would use the Runtime
+    if (!has_runtime) retire_without_runtime(std::move(impl_));
 }
 
 void InProcessClusterTransport::start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> sink) {

@@ -262,12 +262,15 @@ TEST_F(SendRemote, ATransportMayOutliveItsRuntime) {
     auto brief = network.make_runtime(network.add_host("brief"));
     auto ada = InProcessClusterTransport::create(registry, *brief, {at("ada"), Uid{1}}).value();
     const auto bob = create(at("bob"));
-    start(*ada, nullptr);
+    start(*ada, recorded);
     start(*bob, burst);
     send_burst(*ada, 1, 100);
     network.run_for(1s);
+    const TellRoute route = ada->route(at("bob"));
     brief.reset();
     ada.reset();
+    EXPECT_EQ(route.tell({.target_path = "/user/a"}), TellResult::NoRoute);
+    EXPECT_EQ(recorded.use_count(), 1);
     network.run_for(1s);
     expect_burst_delivered();
     EXPECT_EQ(registry->size(), 1U);
