@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Tells from many threads while associations connect, close, lose their peer and die.
+#include "../support/io_loops_switch.hpp"
+#include "../support/piped_runtime.hpp"
 #include "transport/teller.hpp"
 #include <array>
 #include <atomic>
@@ -63,12 +65,19 @@ bool eventually(Condition holds) {
     return true;
 }
 
-class TransportThreads : public testing::Test {
+/// Connections in memory cannot move to I/O loops.
+std::vector<std::string> kinds_of_connection() {
+    if (test::forced_io_loops() != 0) return {"sockets"};
+    return {"sockets", "pipes"};
+}
+
+class TransportThreads : public testing::TestWithParam<std::string> {
 protected:
     TransportThreads() {
         net::RuntimeOptions options;
         options.log_sink = std::make_shared<MemoryLogSink>(1000);
         runtime_ = net::make_asio_runtime(std::move(options)).value();
+        if (GetParam() == "pipes") runtime_ = std::make_unique<test::PipedRuntime>(std::move(runtime_));
         runtime_->start_thread();
     }
     /// On the Runtime's thread, waited for.
@@ -111,8 +120,10 @@ protected:
     NoHandler handler_;
     std::unique_ptr<net::Runtime> runtime_;
 };
+INSTANTIATE_TEST_SUITE_P(On, TransportThreads, testing::ValuesIn(kinds_of_connection()),
+                         [](const auto& kind) { return kind.param; });
 
-TEST_F(TransportThreads, AHundredFirstTellsOpenOneConnection) {
+TEST_P(TransportThreads, AHundredFirstTellsOpenOneConnection) {
     auto sink = std::make_shared<OrderSink>();
     auto a = node(nullptr);
     auto b = node(sink);
@@ -136,7 +147,7 @@ TEST_F(TransportThreads, AHundredFirstTellsOpenOneConnection) {
 }
 
 /// The addresses are shared, and each is told through two transports whose numbers differ.
-TEST_F(TransportThreads, ShareActorAddressesAndWhatTheyCache) {
+TEST_P(TransportThreads, ShareActorAddressesAndWhatTheyCache) {
     auto sink = std::make_shared<OrderSink>();
     std::array senders{node(nullptr), node(nullptr)};
     auto b = node(sink);
@@ -166,7 +177,7 @@ TEST_F(TransportThreads, ShareActorAddressesAndWhatTheyCache) {
     shut_down(std::move(b));
 }
 
-TEST_F(TransportThreads, EachThreadsTellsArriveInOrderWhileTheLinkClosesAndOpens) {
+TEST_P(TransportThreads, EachThreadsTellsArriveInOrderWhileTheLinkClosesAndOpens) {
     auto sink = std::make_shared<OrderSink>();
     auto a = node(nullptr, 0, 2ms); // idle at once
     auto b = node(sink);
@@ -210,7 +221,7 @@ TEST_F(TransportThreads, EachThreadsTellsArriveInOrderWhileTheLinkClosesAndOpens
     shut_down(std::move(b));
 }
 
-TEST_F(TransportThreads, NoTellArrivesTwiceWhileThePeerDiesAndReturns) {
+TEST_P(TransportThreads, NoTellArrivesTwiceWhileThePeerDiesAndReturns) {
     auto sink = std::make_shared<OrderSink>();
     auto a = node(nullptr);
     auto b = node(sink);
@@ -242,7 +253,7 @@ TEST_F(TransportThreads, NoTellArrivesTwiceWhileThePeerDiesAndReturns) {
     shut_down(std::move(b));
 }
 
-TEST_F(TransportThreads, FindWaysToNewAddressesWhileTheNodeGoesOnAsAnotherIncarnation) {
+TEST_P(TransportThreads, FindWaysToNewAddressesWhileTheNodeGoesOnAsAnotherIncarnation) {
     auto a = node(nullptr);
     std::thread finder{[&] {
         for (std::uint16_t port = 1; port <= 1000; ++port)
@@ -255,7 +266,7 @@ TEST_F(TransportThreads, FindWaysToNewAddressesWhileTheNodeGoesOnAsAnotherIncarn
     shut_down(std::move(a));
 }
 
-TEST_F(TransportThreads, RoutesMayBeToldThroughWhileTransportAndRuntimeDie) {
+TEST_P(TransportThreads, RoutesMayBeToldThroughWhileTransportAndRuntimeDie) {
     auto a = node(nullptr);
     auto b = node(nullptr);
     const TellRoute route = a->route(b->self().address());
