@@ -7,6 +7,7 @@
 #include "net/pipe.hpp"
 #include "net/runtime_gate.hpp"
 #include <atomic>
+#include <boost/asio/co_spawn.hpp>
 #include <chrono>
 #include <exception>
 #include <utility>
@@ -25,9 +26,19 @@ TcpTransportOptions in_process_options() {
     TcpTransportOptions options;
     options.cluster_name = "in-process"; // a registry connects nodes of any system
     options.same_host = SameHost::Off;
-    options.association_bytes_max = InProcessClusterTransport::queue_bytes_max;
     options.handshake_timeout = std::chrono::hours{24}; // the peer has not started yet, or else it resets
     return options;
+}
+
+/// A Hub's destructor would use its Runtime. So this closes its routes, frees its sink and its queued tells,
+/// and keeps the rest.
+void retire_without_runtime(std::shared_ptr<transport::Hub> hub) {
+    hub->lifeline->cut();
+    hub->table().seal_routes();
+    for (const auto& association : hub->table().all())
+        association->tells().for_each([](transport::LaneQueue& queue) { queue.drop_queued(); });
+    hub->sink.reset();
+    keep_for_ever(std::move(hub));
 }
 
 /// Passes tells on until its gate closes.
@@ -123,14 +134,16 @@ InProcessClusterTransport::~InProcessClusterTransport() {
     inbox_->calls.close();
     const bool has_runtime = inbox_->runtime_gate->pass([this](net::Runtime& runtime) {
         if (inbox_->starter == Inbox::Starter::Handler && !inbox_->has_shut_down) return;
+        Impl& hub = *impl_;
         runtime.post(
-            [&runtime, inbox = inbox_, rest = std::make_unique<HubTransport>(std::move(impl_))]() mutable {
-                HubTransport& ending = *rest;
-                ending.shutdown(runtime.monotonic_now() + last_tells_time_max,
-                                [inbox, kept = std::move(rest)] {});
+            [&hub, inbox = inbox_, rest = std::make_unique<HubTransport>(std::move(impl_))]() mutable {
+                hub.shutdown(hub.now() + last_tells_time_max, [] {});
+                // Not in that callback, which does not wait for a shutdown that has begun before.
+                boost::asio::co_spawn(hub.runtime.executor(), hub.tasks.join(),
+                                      [inbox, kept = std::move(rest)](const std::exception_ptr&) {});
             });
     });
-    if (!has_runtime) keep_for_ever(std::move(impl_)); // its destructor would use the Runtime
+    if (!has_runtime) retire_without_runtime(std::move(impl_));
 }
 
 void InProcessClusterTransport::start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> sink) {
@@ -164,10 +177,8 @@ TellResult InProcessClusterTransport::send_remote(const Address& to, const Tell&
         impl_->counters.tells_refused_no_route.add();
         return TellResult::NoRoute;
     }
-    transport::TellQueues& tells = association->tells();
-    if (message.priority || tells.is_peer_leaving()) return tells.tell(message);
-    // Past the pause of its recipient. A receiver without room for it withholds the lane's credit.
-    return tells.get(tells.lane_for(message)).tell(message);
+    // A receiver without room for it withholds the lane's credit.
+    return association->tells().tell_in_burst(message, queue_bytes_max);
 }
 
 void InProcessClusterTransport::shutdown(Instant deadline, UniqueFunction<void()> done) {
