@@ -96,6 +96,34 @@ TEST_F(LargePayloads, AreSentAgainAfterAMove) {
     EXPECT_EQ(metric(2, "sharding.messages.resent"), static_cast<std::int64_t>(sent));
 }
 
+/// The shard has no message under way, so no receipt wakes its sender.
+TEST_F(LargePayloads, ABufferedOneIsSentAsSoonAsOtherTellsLeaveRoom) {
+    form(2, 1);
+    start_proxy(1);
+    ASSERT_TRUE(ask(1, 0));
+    run_for(1s);
+    const Registration sink = world[0].daemon().receive_prefix("/user/", [](const Delivery&) {}).value();
+    world[0].runtime->pause();
+    const std::string file(std::size_t{1} << 20, 'f');
+    const TellRoute route = world[1].daemon().route(world.address_of(0));
+    std::string path = "/user/";
+    const auto to_new_recipient = [&] {
+        return Tell{.target_path = path += 'x', .payload = payload_of(file)};
+    };
+    while (route.tell(to_new_recipient()) == TellResult::Queued) continue;
+
+    groups.at(1).async_tell(0, "key", text(file), 1h, [](const result<void>& told) { EXPECT_TRUE(told); });
+    run_for(100ms);
+    ASSERT_GT(groups.at(1).status().buffered_bytes, 0U);
+    bool has_room = false;
+    ASSERT_TRUE(route.when_room(to_new_recipient(), [&] { has_room = true; }));
+    world[0].runtime->resume();
+    ASSERT_TRUE(world.run_until([&] { return has_room; }));
+    run_for(100us);
+    EXPECT_EQ(groups.at(1).status().buffered_bytes, 0U);
+    EXPECT_TRUE(world.run_until([&] { return handled == 2; }));
+}
+
 /// Node 1 sends three times what its lane to node 0 holds, and awaits each tell.
 class AwaitedLargeTells : public LargePayloads {
 protected:
@@ -156,6 +184,15 @@ TEST_F(AwaitedLargeTells, DoNotMakeATellWithAShortTimeoutWaitBehindThem) {
                                 [&](const result<void>& told) { short_ones += told ? 1 : 0; });
     run_for(200ms);
     EXPECT_EQ(short_ones, 2U);
+    resume_host();
+}
+
+TEST_F(AwaitedLargeTells, DoNotPollTheirLane) {
+    pause_host_and_stream(1h);
+    run_for(200ms);
+    const std::int64_t refused = metric(1, "transport.tells.refused.full");
+    run_for(500ms);
+    EXPECT_LT(metric(1, "transport.tells.refused.full") - refused, 50) << "the group's other timers try it";
     resume_host();
 }
 

@@ -26,6 +26,7 @@
 #include "host_queue.hpp"
 #include "mailbox/inbox.hpp"
 #include "sent_large_asks.hpp"
+#include "transport/route_queues.hpp"
 #include "unconfirmed.hpp"
 #include <array>
 #include <map>
@@ -114,6 +115,8 @@ private:
         /// Large asks wait for the transport, and get its room before later ones. By whether they are
         /// fragmented.
         std::array<std::atomic<bool>, 2> is_awaited_by_asks{};
+        /// A call of TellRoute::when_room is open. By whether its message is fragmented.
+        std::array<std::atomic<bool>, 2> awaits_room{};
         SentLargeAsks::HostBytes unfragmented_ask_bytes; ///< set with `route`
         bool is_turn_of_buffers = false; ///< they alternate with large asks; the Runtime's thread
     };
@@ -258,9 +261,13 @@ private:
                (tell.ask.value != 0 || !tell.sender_path || wire::is_utf8(*tell.sender_path));
     }
     static std::size_t bytes_of(std::string_view key, const Tell& tell) noexcept;
+    static bool is_fragmented(const Tell& tell) noexcept {
+        return tell.payload.size() > transport::unfragmented_bytes_max;
+    }
     HostRoute* resolve(NodeId node);
     std::vector<Shard> busy_shards() const;
-    void flush_all(Instant now);
+    /// Says whether buffers or large asks may go on in the next loop iteration.
+    bool flush_all(Instant now);
     Flushed flush(Shard shard, Instant now, std::size_t& budget);
     void expire(Instant now);
     void scan(Instant now);
@@ -279,9 +286,9 @@ private:
     void fail_tell(std::size_t shard, std::string_view key, const Caller& caller, Error error) const;
     Error no_room(Shard shard) const;
     std::vector<Shard> waiting_shards() const;
-    /// Says whether some were left for the next loop iteration.
-    bool admit_all(Instant now);
-    bool admit(Shard shard, Instant now, std::size_t budget);
+    /// Returns when some of those that are left go on without new room.
+    Instant admit_all(Instant now);
+    Instant admit(Shard shard, Instant now, std::size_t budget);
     /// Drops those that have timed out or were cancelled. Returns the next deadline.
     Instant expire_tells(Instant now);
     void fail_tells();
@@ -294,7 +301,7 @@ private:
     // Large asks (router_asks.cpp).
     /// The hosts that have no room for fragmented asks (true), or for others. Its order has no effect.
     using FullQueues = std::set<std::pair<HostRoute*, bool>>;
-    /// The shards take turns. Says whether some must be tried again.
+    /// The shards take turns. Says whether some were left for the next loop iteration.
     bool send_waiting_asks(Instant now);
     // The shard's mutex is held for the rest.
     /// Whether it is too large for the reserve, and may wait instead.
@@ -336,6 +343,8 @@ private:
     bool may_defer(Shard shard, std::size_t loop);
     /// False if the transport's queue is full. `newer_bytes` of the window follow the deferred ones.
     bool send_deferred(Path& path, std::size_t newer_bytes = 0);
+    /// For an accepted message: tend() is called when the lane may have room for it.
+    void await_room(HostRoute& host, const Tell& refused);
     Placed buffer(Shard shard, Traffic& traffic, const Outgoing& out, Instant now);
     void note_buffered(Buffer::Added added);
     void note_busy(Shard shard, Traffic& traffic);

@@ -7,7 +7,6 @@
 #include "base/first_attempt.hpp"
 #include "entities/shards/limits.hpp"
 #include "router.hpp"
-#include "transport/route_queues.hpp"
 #include <algorithm>
 #include <queue>
 
@@ -20,10 +19,6 @@ constexpr std::size_t waiting_ask_bytes_max = std::size_t{128} << 20;
 constexpr std::size_t sent_waiting_asks_max = 4096;
 /// A longer buffer is not searched for a key.
 constexpr std::size_t searched_messages_max = 4096;
-
-bool is_fragmented(const Tell& tell) noexcept {
-    return tell.payload.size() > transport::unfragmented_bytes_max;
-}
 
 } // namespace
 
@@ -134,7 +129,6 @@ bool Router::send_waiting_asks(Instant now) {
     for (const auto& [turn, shard] : turns) shards.push(shard);
 
     FullQueues full;
-    bool retries = false;
     for (std::size_t sent = 0; !shards.empty() && sent < sent_waiting_asks_max; shards.pop()) {
         const Shard shard = shards.front();
         const Sending sending{*this, shard};
@@ -148,8 +142,6 @@ bool Router::send_waiting_asks(Instant now) {
             shards.push(shard);
             const std::scoped_lock lock{mutex_};
             waiting_asks_[shard] = ++last_ask_turn_;
-        } else {
-            retries = retries || is_routed;
         }
     }
 
@@ -157,7 +149,7 @@ bool Router::send_waiting_asks(Instant now) {
         for (const bool fragmented : {false, true})
             peer.is_awaited_by_asks[fragmented] = full.contains({&peer, fragmented});
     had_waiting_asks_ = !turns.empty();
-    return retries || !shards.empty();
+    return !shards.empty();
 }
 
 bool Router::send_oldest_waiting(Shard shard, Path& path, Instant now, FullQueues& full) {

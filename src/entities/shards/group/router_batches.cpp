@@ -37,7 +37,23 @@ TellResult Router::transmit(Shard shard, Path& path, const Tell& routed, std::si
         return TellResult::Full;
     const TellResult told = path.owner->route.tell(routed);
     traffic.accepted_bytes = told == TellResult::Queued ? std::max(traffic.accepted_bytes, bytes) : 0;
+    if (told == TellResult::Full && (!traffic.buffer.empty() || traffic.has_waiting_asks())) [[unlikely]]
+        await_room(*path.owner, routed);
     return told;
+}
+
+/// If the application's own calls have reached the limit of when_room, the next receipt or scan tries again.
+void Router::await_room(HostRoute& host, const Tell& refused) {
+    const bool is_large = is_fragmented(refused);
+    if (host.awaits_room[is_large].exchange(true)) return;
+    const auto on_room = [this, owner = owner_, node = host.node, is_large] {
+        const auto group = owner.lock();
+        if (!group) return;
+        if (const auto peer = peers_.find(node); peer != peers_.end())
+            peer->second.awaits_room[is_large] = false;
+        wake_();
+    };
+    if (!host.route.when_room(refused, on_room)) host.awaits_room[is_large] = false;
 }
 
 bool Router::may_defer(Shard shard, std::size_t loop) {
@@ -84,7 +100,9 @@ bool Router::send_deferred(Path& path, std::size_t newer_bytes) {
         if (done != 0)
             traffic.deferred_bytes -=
                 static_cast<std::size_t>(std::to_address(batch[done - 1].payload.end()) - unsent.data());
-        if (refusal == TellResult::Full) return false;
+        if (refusal != TellResult::Full) continue;
+        await_room(*path.owner, batch[done]);
+        return false;
     }
     return true;
 }

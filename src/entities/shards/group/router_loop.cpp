@@ -14,7 +14,6 @@ namespace {
 
 /// Per loop iteration.
 constexpr std::size_t flushed_messages_max = 4096;
-constexpr std::chrono::milliseconds congestion_retry_after{1};
 /// A buffer that has waited this long for room accepts no more. Otherwise a flood keeps it from emptying, and
 /// the owner's other shards get nothing.
 constexpr std::chrono::seconds congested_buffer_closes_after{1};
@@ -253,7 +252,7 @@ Router::Flushed Router::flush(Shard shard, Instant now, std::size_t& budget) {
     return Flushed::All;
 }
 
-void Router::flush_all(Instant now) {
+bool Router::flush_all(Instant now) {
     std::set<HostRoute*> congested;
     std::size_t budget = flushed_messages_max;
     for (auto at = flushing_.begin(); at != flushing_.end() && budget > 0;) {
@@ -264,9 +263,11 @@ void Router::flush_all(Instant now) {
         at = waits ? std::next(at) : flushing_.erase(at);
     }
     congested_.insert(congested.begin(), congested.end());
-    if (budget == 0) return;
+    if (budget == 0) return true;
+    const bool ends_turn_of_buffers = budget != flushed_messages_max || congested_ != congested;
     for (HostRoute* const peer : std::exchange(congested_, congested))
         peer->is_congested = congested.contains(peer);
+    return ends_turn_of_buffers && waiting_ask_bytes_ != 0;
 }
 
 void Router::expire(Instant now) {
@@ -345,22 +346,21 @@ void Router::scan(Instant now) {
 Instant Router::tend(Instant now) {
     MUSTER_ENSURE(is_on_loop_or_ended(node_), "only the node's loop flushes buffers");
     expire(now);
-    const bool retries_asks = send_waiting_asks(now);
-    flush_all(now);
-    const bool admits_more = admit_all(now);
-    if (now >= scan_at_) {
+    if (now >= scan_at_) { // first, because it frees room
         scan_at_ = Instant::max();
         expire_tells(now); // frees the room of cancelled ones
         scan(now);
     }
+    const bool sends_more = send_waiting_asks(now);
+    const bool flushes_more = flush_all(now);
+    const Instant admits_at = admit_all(now);
+    const auto awaits_room = [this](Shard shard) { return congested_.contains(paths_[shard].owner); };
+
     const std::scoped_lock lock{mutex_};
     if (busy_.empty()) next_deadline_ = Instant::max();
     if (!busy_.empty()) scan_at_ = std::min(scan_at_, now + scan_interval);
-    if (admits_more) return now;
-    if (!congested_.empty()) return now + congestion_retry_after;
-    if (!flushing_.empty()) return now;
-    if (retries_asks) return now + congestion_retry_after;
-    return std::min(scan_at_, std::max(next_deadline_, expire_not_before_));
+    if (sends_more || flushes_more || !std::ranges::all_of(flushing_, awaits_room)) return now;
+    return std::min({admits_at, scan_at_, std::max(next_deadline_, expire_not_before_)});
 }
 
 bool Router::confirm_all(bool only_routed) {

@@ -50,8 +50,9 @@ void Router::tell_when_room(std::size_t shard, std::string_view key, const Tell&
             return Placed{TellResult::NoRoute};
         out.deadline = out.now + limit;
         // The tells ahead of this one must not wait for the lane either.
-        if (!has_time_for_lane(limit) && path.owner && path.owner->is_congested)
-            path.owner->is_stalled = true;
+        if (!has_time_for_lane(limit) && path.owner && path.owner->is_congested &&
+            !path.owner->is_stalled.exchange(true))
+            wake_();
         const bool waits = line_limit == LineLimit::Waived || may_wait(*path.traffic, bytes_of(key, message));
         if (waits) enlist(number, *path.traffic, out, std::move(caller));
         note_full(number, *path.traffic, !waits);
@@ -117,15 +118,18 @@ std::vector<Shard> Router::waiting_shards() const {
     return {waiting_.begin(), waiting_.end()};
 }
 
-bool Router::admit_all(Instant now) {
+Instant Router::admit_all(Instant now) {
     const std::vector<Shard> shards = waiting_shards();
-    bool has_more = false;
-    for (const Shard shard : shards)
-        has_more |= admit(shard, now, std::max(admitted_per_shard_min, admitted_tells_max / shards.size()));
-    return has_more;
+    Instant due = Instant::max();
+    for (const Shard shard : shards) {
+        const std::size_t budget = std::max(admitted_per_shard_min, admitted_tells_max / shards.size());
+        due = std::min(due, admit(shard, now, budget));
+    }
+    return due;
 }
 
-bool Router::admit(Shard shard, Instant now, std::size_t budget) {
+Instant Router::admit(Shard shard, Instant now, std::size_t budget) {
+    Instant due = Instant::max();
     WaitingTells::Items ended;
     std::vector<Placed> outcomes; // Full: it has timed out, or was cancelled
     {
@@ -139,7 +143,10 @@ bool Router::admit(Shard shard, Instant now, std::size_t budget) {
                 const Waiting& kept = next.message;
                 const Outgoing out{kept.key, kept.tell.view(), nullptr, now, Instant::max(), kept.margins()};
                 if (waits_for_lane(path, out, kept.deadline - next.since)) {
-                    if (now - next.since < lane_wait_max) break;
+                    if (now - next.since < lane_wait_max) {
+                        due = next.since + lane_wait_max;
+                        break;
+                    }
                     path.owner->is_stalled = true;
                 }
                 placed = place(shard, path, out);
@@ -165,7 +172,7 @@ bool Router::admit(Shard shard, Instant now, std::size_t budget) {
             fail_tell(shard, tell.message.key, tell.caller,
                       placed.told == TellResult::Full ? no_room(shard) : refusal_of(shard, placed.told));
     }
-    return ended.size() == budget;
+    return ended.size() == budget ? now : due;
 }
 
 Error Router::no_room(Shard shard) const {
