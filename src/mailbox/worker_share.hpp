@@ -22,9 +22,10 @@ public:
         tells_ = std::min(tells_ + 1, tells_max_);
         bytes_ = std::min(bytes_ + static_cast<std::int64_t>(bytes), bytes_max_);
     }
+    bool is_empty() const noexcept { return tells_ <= 0 || bytes_ <= 0; }
     /// A tell may overdraw the bucket, so no tell is too large for it.
     bool try_take(std::size_t bytes) noexcept {
-        if (tells_ <= 0 || bytes_ <= 0) return false;
+        if (is_empty()) return false;
         tells_ -= price_of(1);
         bytes_ -= price_of(bytes);
         return true;

@@ -57,6 +57,9 @@ public:
         virtual std::optional<TellResult> offer(const Call& call) = 0;
     };
 
+    /// Of one admit(). The next one goes on with the following queue.
+    static constexpr std::size_t refusals_max = 256;
+
     WaitingRoom(Queues& queues, const Limits& limits) noexcept : queues_(queues), limits_(limits) {}
     WaitingRoom(const WaitingRoom&) = delete;
     WaitingRoom& operator=(const WaitingRoom&) = delete;
@@ -93,6 +96,7 @@ public:
     bool has_line(Flow flow) const noexcept { return has(lines_, static_cast<std::uint64_t>(flow)); }
     bool is_awaited(Queue queue) const noexcept { return has(firsts_, queue); }
     bool has_lines() const noexcept { return !in_line_.empty(); }
+    std::size_t line_count() const noexcept { return firsts_.size(); }
     /// False if admit(), report_room() and take_ended() have nothing to do.
     bool waits_for_room() const noexcept { return has_lines() || !for_room_.empty() || !ended_.empty(); }
     Turn next_turn() const noexcept { return next_turn_; }
@@ -105,7 +109,6 @@ private:
     using Place = Calls::iterator;
     using Order = std::map<std::pair<std::uint64_t, Turn>, Place>;
     using ByPath = std::multimap<wire::PathPattern, Place, wire::PatternOrder>;
-    static constexpr std::size_t refusals_max = 256;
 
     static bool has(const Order& order, std::uint64_t key) noexcept;
     bool fits(Kind kind, const Tell& tell, std::size_t bytes, const std::optional<std::string>& pause) const;

@@ -245,6 +245,123 @@ TEST_F(Workers, LocalTellsAnswerFullAndAsyncTellWaitsForRoom) {
     EXPECT_EQ(seen[path], numbers_below(50));
 }
 
+/// Worker 0 of node 1 sends, and worker 1 is stuck. A stalled mailbox grows after a second, which also wakes
+/// the sender, so the tests of the other causes end earlier.
+class WaitingLocalTells : public Workers {
+public:
+    void SetUp() override {
+        start_workers();
+        loop(1, 1).pause();
+    }
+    static MailboxOptions two_tells_on(std::size_t index) { return {.tells_max = 2, .worker = index}; }
+    /// On the sending worker.
+    void fill_and_await(const std::string& name) {
+        tell_numbers(1, actor(1, name), 0, 2);
+        node(1).async_tell(actor(1, name), text("2"), replies.token());
+    }
+    void await_crowded_inbox() {
+        record("/user/bulk", MailboxOptions{.bytes_max = 64 * mib, .worker = 1});
+        record(path, on_worker(1));
+        run_on(1, 0, [this] {
+            const std::string payload(mib, 'x');
+            while (node(1).tell(actor(1, "/user/bulk"), text(payload)) == TellResult::Queued) continue;
+            node(1).async_tell(worker(1), text("0"), replies.token());
+        });
+        ASSERT_EQ(replies.ended, 0U);
+    }
+    void resume(std::size_t index) {
+        loop(1, index).resume();
+        world.network.run_for(10ms);
+    }
+};
+
+TEST_F(WaitingLocalTells, LetTheirWorkerSleepUntilTheMailboxHasRoom) {
+    record(path, two_tells_on(1));
+    run_on(1, 0, [this] { fill_and_await(path); });
+    std::size_t turns = 0;
+    world.on_turn([&turns] { ++turns; });
+    world.network.run_for(500ms);
+    world.on_turn({});
+    EXPECT_LT(turns, 1000U) << "of all loops of both nodes";
+    EXPECT_EQ(replies.ended, 0U);
+    resume(1);
+    EXPECT_EQ(seen[path], numbers_below(3));
+}
+
+TEST_F(WaitingLocalTells, GoOnWhenTheInboxIsNoLongerCrowded) {
+    await_crowded_inbox();
+    resume(1);
+    EXPECT_EQ(seen[path], numbers_below(1));
+}
+
+TEST_F(WaitingLocalTells, GoOnWhenTheStalledMailboxGrows) {
+    record(path, two_tells_on(1));
+    run_on(1, 0, [this] { fill_and_await(path); });
+    world.network.run_for(3s);
+    EXPECT_EQ(replies.succeeded, 1U);
+    resume(1);
+    EXPECT_EQ(seen[path], numbers_below(3));
+}
+
+TEST_F(WaitingLocalTells, GoOnWhenTheirHandlerEnds) {
+    record(path, two_tells_on(1));
+    run_on(1, 0, [this] { fill_and_await(path); });
+    EXPECT_EQ(replies.ended, 0U);
+    handlers.erase(path);
+    world.network.run_for(10ms);
+    EXPECT_EQ(replies.ended, 1U);
+    resume(1);
+}
+
+TEST_F(WaitingLocalTells, FollowANewHandlerBelowAFullPrefix) {
+    handlers["prefix"] = node(1)
+                             .receive_prefix(
+                                 "/user/", [](const Delivery&) {}, two_tells_on(1))
+                             .value();
+    run_on(1, 0, [this] { fill_and_await(path); });
+    record(path, on_worker(2));
+    world.network.run_for(10ms);
+    EXPECT_THAT(seen[path], testing::ElementsAre("2"));
+    resume(1);
+}
+
+TEST_F(WaitingLocalTells, GoOnBehindMoreFullMailboxesThanOneIterationTries) {
+    loop(1, 2).pause();
+    const auto name = [](int number) { return "/user/" + std::to_string(number); };
+    for (int i = 0; i < 620; ++i) record(name(i), two_tells_on(i < 600 ? 1 : 2));
+    run_on(1, 0, [&] {
+        for (int i = 0; i < 620; ++i) fill_and_await(name(i));
+    });
+    resume(2);
+    EXPECT_EQ(replies.succeeded, 20U);
+    resume(1);
+    EXPECT_EQ(replies.succeeded, 620U);
+}
+
+TEST_F(WaitingLocalTells, FailWhenTheirNodeEnds) {
+    await_crowded_inbox();
+    sim::Runtime& stuck = loop(1, 1);
+    node(1).leave();
+    EXPECT_TRUE(wait_for(replies, 1, 130s));
+    EXPECT_EQ(replies.errors[Errc::not_found], 1U);
+    stuck.resume();
+    world.network.run_for(10ms);
+}
+
+TEST_F(WaitingLocalTells, ARouteCallsBackOnlyWhenTheMailboxHasRoom) {
+    record(path, two_tells_on(1));
+    const TellRoute route = node(1).route(world.address_of(1));
+    std::vector<TellResult> retries;
+    run_on(1, 0, [&] {
+        tell_numbers(1, worker(1), 0, 2);
+        const auto retry = [&] { retries.push_back(route.tell({.target_path = path})); };
+        EXPECT_TRUE(route.when_room({.target_path = path}, retry));
+    });
+    EXPECT_TRUE(retries.empty());
+    resume(1);
+    EXPECT_THAT(retries, testing::ElementsAre(TellResult::Queued));
+}
+
 TEST_F(Workers, ALocalTellDoesNotOvertakeOneThatWaits) {
     start_workers();
     record(path, MailboxOptions{.tells_max = 10, .worker = 1});

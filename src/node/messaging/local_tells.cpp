@@ -25,16 +25,18 @@ public:
     explicit ViaLoop(std::shared_ptr<mail::Inbox> inbox)
         : Mailbox("tells from a worker", std::move(inbox), via_loop_limits) {}
 
-    std::shared_ptr<DeliveryGate> make_gate(std::weak_ptr<mail::BacklogMonitor> backlogs) {
+    std::shared_ptr<DeliveryGate> make_gate(std::weak_ptr<mail::BacklogMonitor> backlogs,
+                                            std::shared_ptr<mail::RoomWaker> waker) {
         return std::make_shared<Gate>(std::static_pointer_cast<ViaLoop>(shared_from_this()),
-                                      std::move(backlogs));
+                                      std::move(backlogs), std::move(waker));
     }
 
 private:
     class Gate final : public wire::RecipientGate {
     public:
-        Gate(std::weak_ptr<ViaLoop> lane, std::weak_ptr<mail::BacklogMonitor> backlogs) noexcept
-            : lane_(std::move(lane)), backlogs_(std::move(backlogs)) {}
+        Gate(std::weak_ptr<ViaLoop> lane, std::weak_ptr<mail::BacklogMonitor> backlogs,
+             std::shared_ptr<mail::RoomWaker> waker) noexcept
+            : lane_(std::move(lane)), backlogs_(std::move(backlogs)), waker_(std::move(waker)) {}
         std::shared_ptr<void> hold() override {
             const std::shared_ptr<ViaLoop> lane = lane_.lock();
             if (!lane) return nullptr;
@@ -46,6 +48,7 @@ private:
 
     private:
         void on_rules_changed() override {
+            waker_->wake();
             const auto backlogs = backlogs_.lock();
             if (!backlogs || has_probe_.exchange(true)) return;
             backlogs->watch([this, weak = weak_from_this()] {
@@ -65,6 +68,7 @@ private:
 
         const std::weak_ptr<ViaLoop> lane_; // its own letters keep the gate
         const std::weak_ptr<mail::BacklogMonitor> backlogs_;
+        const std::shared_ptr<mail::RoomWaker> waker_;
         std::atomic<bool> has_probe_{false};
     };
 
@@ -89,8 +93,9 @@ private:
     std::atomic<std::size_t> holds_{0};
 };
 
-LocalTells::LocalTells(std::shared_ptr<Delivery::Port> port)
-    : port_(std::move(port)), via_loop_(mail::Mailbox::make<ViaLoop>(port_->loops.front()->inbox())),
+LocalTells::LocalTells(std::shared_ptr<Delivery::Port> port, std::shared_ptr<mail::RoomWaker> waker)
+    : port_(std::move(port)), waker_(std::move(waker)),
+      via_loop_(mail::Mailbox::make<ViaLoop>(port_->loops.front()->inbox())),
       dispatched_(std::make_shared<std::atomic<std::uint64_t>>(0)), batches_(port_->loops.size()) {
     port_->feeders.add(via_loop_);
 }
@@ -102,6 +107,27 @@ bool LocalTells::is_ordinary(const Tell& tell) const noexcept {
 /// A handler that was registered meanwhile must first get the tells that are still on their way to the loop.
 inline bool LocalTells::is_direct(const Route& route) const noexcept {
     return route.mailbox && route.last_via_loop <= dispatched_->load(std::memory_order_acquire);
+}
+
+inline bool LocalTells::is_refused_for_leave(std::string_view path) const noexcept {
+    return port_->refuses_own_tells.load(std::memory_order_relaxed) && is_refused_by_leaver(path);
+}
+
+/// It makes the tests of tell(). A leave, a new handler and the gate wake without being asked to.
+bool LocalTells::has_room_or_wakes(const Tell& tell) {
+    if (membership_version_ != port_->published.version()) update_origins();
+    const std::string_view path = port_->own_path(tell.target_path);
+    if (is_refused_for_leave(path)) return true;
+    const Route route = route_to(path);
+    // The second look-up is for a mailbox that has ended before its watch began.
+    if (is_direct(route))
+        return route.mailbox->has_room_or_wakes(waker_) || route_to(path).mailbox != route.mailbox;
+    if (route.mailbox && std::exchange(awaited_via_loop_, sent_via_loop_) != sent_via_loop_) {
+        flush(); // the token that makes the route direct comes first
+        keep_until_dispatched(mail::make_token([waker = waker_] { waker->wake(); }));
+        flush();
+    }
+    return !origin_via_loop_->recipient_gate->refuses(path) && via_loop_->has_room_or_wakes(waker_);
 }
 
 bool LocalTells::waits_for_node_loop(const Tell& tell) {
@@ -118,7 +144,7 @@ std::optional<TellResult> LocalTells::tell(const Tell& tell) {
         if (loop == 0 || loop >= port_->loops.size()) return std::nullopt;
         return offer(*port_->loops[loop]->answers(), batch_of(loop), tell, *origin_);
     }
-    if (port_->refuses_own_tells.load(std::memory_order_relaxed) && is_refused_by_leaver(path)) [[unlikely]]
+    if (is_refused_for_leave(path)) [[unlikely]]
         return TellResult::NoRoute;
     Route& route = route_to(path);
     if (is_direct(route)) [[likely]]
@@ -203,7 +229,7 @@ void LocalTells::update_origins() {
     const UniqueAddress self = port_->published.state()->self;
     if (origin_ && origin_->from == self) return;
     origin_ = mail::make_origin(self, nullptr, port_);
-    origin_via_loop_ = mail::make_origin(self, via_loop_->make_gate(port_->backlogs), port_);
+    origin_via_loop_ = mail::make_origin(self, via_loop_->make_gate(port_->backlogs, waker_), port_);
 }
 
 void LocalTells::keep_until_dispatched(mail::Token token) {

@@ -15,7 +15,7 @@ namespace muster {
 /// node's loop, which passes the tell to the Dispatcher. Use the class on the worker's thread.
 class LocalTells {
 public:
-    explicit LocalTells(std::shared_ptr<Delivery::Port> port);
+    LocalTells(std::shared_ptr<Delivery::Port> port, std::shared_ptr<mail::RoomWaker> waker);
 
     /// Nothing for a tell that has a lane of its own in the transport: a priority tell, or an answer that no
     /// worker waits for.
@@ -24,6 +24,9 @@ public:
     /// For an ordinary tell that was refused: whether the queue to the node's loop is full, and not the
     /// recipient's mailbox.
     bool waits_for_node_loop(const Tell& tell);
+    /// Whether an ordinary tell may get another answer than Full now. If not, the waker is woken when it may.
+    /// Arm the waker first.
+    bool has_room_or_wakes(const Tell& tell);
     /// Keeps `token` until the node's loop has dispatched the earlier tells.
     void keep_until_dispatched(mail::Token token);
     void flush();
@@ -46,6 +49,7 @@ private:
 
     Route& route_to(std::string_view path);
     bool is_direct(const Route& route) const noexcept;
+    bool is_refused_for_leave(std::string_view path) const noexcept;
     mail::LetterBatch& batch_of(std::size_t loop);
     void update_origins();
     /// Whether `tell` is a small ask for which `path` has a share on top of via_loop_. If so, it is charged.
@@ -54,6 +58,7 @@ private:
                      const mail::Origin& origin);
 
     const std::shared_ptr<Delivery::Port> port_;
+    const std::shared_ptr<mail::RoomWaker> waker_;
     const std::shared_ptr<ViaLoop> via_loop_;
     const std::shared_ptr<std::atomic<std::uint64_t>> dispatched_; ///< of sent_via_loop_
     std::shared_ptr<const mail::Origin> origin_;
@@ -68,6 +73,7 @@ private:
     std::uint64_t sent_via_loop_ = 0;
     std::uint64_t marked_via_loop_ = 0;    ///< at the last flush
     std::uint64_t forgotten_via_loop_ = 0; ///< when routes_ was cleared
+    std::uint64_t awaited_via_loop_ = 0;   ///< the waker is woken once this one is dispatched
 };
 
 } // namespace muster

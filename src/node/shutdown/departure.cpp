@@ -247,6 +247,7 @@ net::Task<void> Departure::drain() {
     static_cast<void>(co_await std::move(drained));
 
     port_.refuses_own_tells = true;
+    wake_local_tells(port_.loops);
     if (transport_control_ != nullptr) transport_control_->refuse_tells_to(core_.self());
     const End last_calls_end = [this, began, drain_end,
                                 least = runtime_.monotonic_now() + LeaveBudget::last_work_time](Instant) {
