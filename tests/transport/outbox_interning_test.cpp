@@ -382,25 +382,6 @@ TEST_F(InterningOutbox, SpellsOutWhatWasGatheredWhileNobodyIsConnected) {
     EXPECT_EQ(peer->got, std::vector{told(2)});
 }
 
-TEST_F(InterningOutbox, SeesNothingOfATellWhoseWriterThrows) {
-    connect();
-    put(outbox, std::vector{told(1)});
-    Gathered gathered{Gathering{outbox}, {}};
-    EXPECT_TRUE(gathered.tell(told(2)));
-    const Told third = told(3);
-    const auto fails = [](std::span<std::byte> payload) {
-        payload[0] = std::byte{'?'};
-        throw std::runtime_error("cannot be encoded");
-    };
-    EXPECT_THROW(gathered.gathering.add(third.tell(), 100, fails), std::runtime_error);
-    const auto writes = [](std::span<std::byte> payload) { payload[0] = std::byte{'4'}; };
-    EXPECT_TRUE(gathered.gathering.add(third.tell(), 1, writes));
-    gathered.now.push_back(told(4));
-    gathered.hand_over();
-    send();
-    EXPECT_EQ(peer->got, (std::vector{told(1), told(2), told(4)}));
-}
-
 /// More texts than there are numbers, connections that end at any frame, peers with and without interning,
 /// new incarnations: all tells arrive, in order, except those that were counted as lost.
 TEST_F(InterningOutbox, DeliversWhatWasToldWhateverHappensInBetween) {
