@@ -3,7 +3,7 @@
 
 #include "base/what_of.hpp"
 #include "daemon_impl.hpp"
-#include "messaging/responder_state.hpp"
+#include "messaging/handlers/responder_state.hpp"
 #include "node/common/calls_on_executors.hpp"
 #include "ownership/service.hpp"
 #include "transport/route_queues.hpp"

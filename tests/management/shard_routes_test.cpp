@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "http_client.hpp"
 
-#include "node/messaging/asks.hpp"
+#include "node/messaging/asks/asks.hpp"
 #include "wire/service_path.hpp"
 #include "wire/shard_report.hpp"
 #include <boost/json/parse.hpp>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// ClusterDaemonHandle::watch between nodes, and its tables by themselves.
-#include "node/messaging/actor_watches.hpp"
+#include "node/messaging/watches/actor_watches.hpp"
 #include "node_pair.hpp"
 
 namespace muster::test {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// What the error of an ask says about the connection to the asked node.
-#include "node/messaging/ask_diagnosis.hpp"
+#include "node/messaging/asks/ask_diagnosis.hpp"
 
 #include "world.hpp"
 #include <gmock/gmock.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The questions that wait for an answer, as a value in a time of the test's own.
-#include "node/messaging/asks.hpp"
+#include "node/messaging/asks/asks.hpp"
 
 #include <boost/asio/io_context.hpp>
 #include <gtest/gtest.h>

@@ -3,7 +3,7 @@
 #include "../support/short_times.hpp"
 #include "base/failed_asks.hpp"
 #include "lane_holds.hpp"
-#include "node/messaging/awaited_nodes.hpp"
+#include "node/messaging/asks/awaited_nodes.hpp"
 #include "node/node_internals.hpp"
 #include "transport/sending/asks_in_frames.hpp"
 #include "wire/compact_tell.hpp"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Delivery::forward, and replies from a sink.
-#include "node/messaging/via_path.hpp"
+#include "node/messaging/common/via_path.hpp"
 #include "node_pair.hpp"
 #include <gmock/gmock.h>
 

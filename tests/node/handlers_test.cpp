@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The Dispatcher's table: prefixes, tags, many handlers, and changes from other threads.
-#include "node/messaging/handler_table.hpp"
+#include "node/messaging/handlers/handler_table.hpp"
 #include <atomic>
 #include <gtest/gtest.h>
 #include <muster/node/dispatcher.hpp>

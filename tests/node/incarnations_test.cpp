@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a restarted process gets from its peers, and what it must not get (internals/incarnations.md).
-#include "node/messaging/actor_watches.hpp"
+#include "node/messaging/watches/actor_watches.hpp"
 #include <gtest/gtest.h>
 #include <muster/sharding/shard_group.hpp>
 #include <muster/sharding/topics.hpp>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The asks of a node that advertises loopback, to which only its own machine can reply.
-#include "node/messaging/loopback_asks.hpp"
+#include "node/messaging/asks/loopback_asks.hpp"
 
 #include "world.hpp"
 #include <gmock/gmock.h>

@@ -2,7 +2,7 @@
 /// A node names the application's mistakes, and claims no more about a failure than it knows.
 #include "world.hpp"
 
-#include "node/messaging/dead_letter_log.hpp"
+#include "node/messaging/handlers/dead_letter_log.hpp"
 #include <future>
 #include <gmock/gmock.h>
 #include <muster/cluster/sbr/provider.hpp>

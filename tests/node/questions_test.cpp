@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Whole nodes that ask each other, and watch each other's end.
 #include "../cluster/sample.hpp"
-#include "node/messaging/watches.hpp"
+#include "node/messaging/watches/watches.hpp"
 #include "world.hpp"
 
 #include <boost/asio/awaitable.hpp>

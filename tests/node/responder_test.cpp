@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Errors that reach an asker, and replies after the handler has returned.
-#include "node/messaging/ask_failure.hpp"
+#include "node/messaging/asks/ask_failure.hpp"
 #include "node/node_internals.hpp"
 #include "node_pair.hpp"
 #include <climits>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Watches of actors whose node leaves, or is not yet known as a member.
-#include "node/messaging/pending_watches.hpp"
+#include "node/messaging/watches/pending_watches.hpp"
 #include <gtest/gtest.h>
 #include <muster/sim/world.hpp>
 

@@ -3,7 +3,7 @@
 #include "../support/short_times.hpp"
 #include "group_fixture.hpp"
 #include "net/worker_loops.hpp"
-#include "node/messaging/asks.hpp"
+#include "node/messaging/asks/asks.hpp"
 
 #include <gmock/gmock.h>
 #include <muster/cluster/state/questions.hpp>

@@ -2,7 +2,7 @@
 /// Asks to shards that are answered later, by another host, or with an error.
 #include "group_fixture.hpp"
 
-#include "node/messaging/sender.hpp"
+#include "node/messaging/sending/sender.hpp"
 
 namespace muster::test {
 namespace {

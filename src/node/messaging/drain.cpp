@@ -2,7 +2,7 @@
 #include "drain.hpp"
 
 #include "base/setting_limits.hpp"
-#include "handler_mailbox.hpp"
+#include "handlers/handler_mailbox.hpp"
 #include "wire/service_path.hpp"
 #include <utility>
 

@@ -4,7 +4,7 @@
 ///
 /// The tables of timers, watches and observers forget ended entries late, so they get only a reference to the
 /// callback. The callback is never destroyed during its own call, nor under a lock.
-#include "loop_messaging.hpp"
+#include "asks/loop_messaging.hpp"
 #include <cstdint>
 #include <functional>
 #include <memory>

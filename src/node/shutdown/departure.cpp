@@ -3,7 +3,7 @@
 
 #include "base/mutants.hpp"
 #include "last_senders.hpp"
-#include "node/messaging/open_calls.hpp"
+#include "node/messaging/handlers/open_calls.hpp"
 #include "wire/recipient_gate.hpp"
 #include <algorithm>
 #include <fmt/format.h>

@@ -6,7 +6,7 @@
 /// The round *marks* the end of each mailbox, so later tells do not prolong it. A mailbox is *overrun* while
 /// more than a second of later tells waits behind its marked ones. Those would prolong the next round.
 #include "node/leave_steps.hpp"
-#include "node/messaging/mailbox_list.hpp"
+#include "node/messaging/common/mailbox_list.hpp"
 #include "wire/pause_rules.hpp"
 #include <deque>
 #include <map>

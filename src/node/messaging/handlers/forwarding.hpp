@@ -2,7 +2,7 @@
 #pragma once
 /// Forwarding a tell in its sender's name, and the way back to that sender (wire.md, Forwarding).
 #include "delivery_port.hpp"
-#include "via_path.hpp"
+#include "node/messaging/common/via_path.hpp"
 #include <string_view>
 
 namespace muster {

@@ -3,8 +3,8 @@
 /// WatchService: connects the watches of nodes and actors to the transport, the handlers and the membership.
 #include "actor_watches.hpp"
 #include "backlog_progress.hpp"
-#include "delivery_port.hpp"
 #include "net/timer_slot.hpp"
+#include "node/messaging/handlers/delivery_port.hpp"
 #include "pending_watches.hpp"
 #include "watch_callbacks.hpp"
 #include "watches.hpp"

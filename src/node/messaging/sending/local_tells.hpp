@@ -3,7 +3,7 @@
 /// LocalTells delivers the tells that one worker sends to its own node, so that most of those tells avoid the
 /// transport and the node's loop (internals/workers.md, Local tells).
 #include "base/ask_reserve.hpp"
-#include "delivery_port.hpp"
+#include "node/messaging/handlers/delivery_port.hpp"
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <memory>
 #include <string>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "delivery_shapes.hpp"
 
-#include "ask_failure.hpp"
 #include "delivery_port.hpp"
 #include "forwarding.hpp"
+#include "node/messaging/asks/ask_failure.hpp"
 #include <muster/node/dispatcher.hpp>
 #include <string>
 #include <string_view>

@@ -4,8 +4,8 @@
 #include "ask_on_loop.hpp"
 #include "base/actor_access.hpp"
 #include "base/ask_verdict.hpp"
-#include "delivery_shapes.hpp"
 #include "net/application_calls.hpp"
+#include "node/messaging/handlers/delivery_shapes.hpp"
 #include "wire/report_paths.hpp"
 #include <algorithm>
 #include <limits>

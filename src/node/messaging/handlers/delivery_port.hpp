@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// What a Dispatcher uses of the node that it belongs to. Mailboxes keep it beyond the end of the node.
-#include "asks.hpp"
 #include "base/incarnation_path.hpp"
 #include "delivery_shapes.hpp"
-#include "loop_messaging.hpp"
 #include "mailbox/backlog_monitor.hpp"
 #include "mailbox/coroutine_recipient.hpp"
 #include "mailbox/unhandled_tells.hpp"
-#include "mailbox_list.hpp"
-#include "node_access.hpp"
+#include "node/messaging/asks/asks.hpp"
+#include "node/messaging/asks/loop_messaging.hpp"
+#include "node/messaging/common/mailbox_list.hpp"
+#include "node/messaging/common/node_access.hpp"
+#include "node/messaging/common/published_state.hpp"
+#include "node/messaging/sending/replies.hpp"
 #include "open_count.hpp"
-#include "published_state.hpp"
-#include "replies.hpp"
 #include "transport/loop_receiver.hpp"
 #include "wire/ask_path.hpp"
 #include <array>

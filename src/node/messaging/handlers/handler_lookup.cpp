@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "handler_lookup.hpp"
 
-#include "actor_watches.hpp"
 #include "net/application_calls.hpp"
-#include "via_path.hpp"
+#include "node/messaging/common/via_path.hpp"
+#include "node/messaging/watches/actor_watches.hpp"
 #include <algorithm>
 #include <array>
 #include <boost/container/static_vector.hpp>

@@ -3,15 +3,15 @@
 /// LoopMessaging holds the mailboxes, asks and timers of one loop. The node's loop and each worker have their
 /// own LoopMessaging, so that replies and timers complete on the loop that waits for them.
 #include "asks.hpp"
-#include "future_watch.hpp"
-#include "later_calls.hpp"
 #include "mailbox/inbox.hpp"
 #include "member_uids.hpp"
 #include "net/blocking_watch.hpp"
 #include "net/loop_holds.hpp"
 #include "net/runtime_gate.hpp"
 #include "net/timer_slot.hpp"
-#include "parked_calls.hpp"
+#include "node/messaging/common/future_watch.hpp"
+#include "node/messaging/common/later_calls.hpp"
+#include "node/messaging/handlers/parked_calls.hpp"
 #include <atomic>
 #include <memory>
 #include <optional>

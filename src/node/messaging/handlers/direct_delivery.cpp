@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "direct_delivery.hpp"
 
-#include "actor_watches.hpp"
 #include "base/ensure.hpp"
 #include "handler_lookup.hpp"
 #include "mailbox/direct_recipient.hpp"
+#include "node/messaging/watches/actor_watches.hpp"
 #include <algorithm>
 #include <array>
 #include <optional>

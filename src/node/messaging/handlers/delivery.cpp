@@ -11,7 +11,7 @@
 #include "delivery_port.hpp"
 #include "forwarding.hpp"
 #include "handler_mailbox.hpp"
-#include "outlet.hpp"
+#include "node/messaging/sending/outlet.hpp"
 #include "responder_state.hpp"
 #include "wire/ask_path.hpp"
 #include "wire/shared_payloads.hpp"

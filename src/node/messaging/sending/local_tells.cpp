@@ -2,7 +2,7 @@
 #include "local_tells.hpp"
 
 #include "base/what_of.hpp"
-#include "via_path.hpp"
+#include "node/messaging/common/via_path.hpp"
 #include "wire/ask_path.hpp"
 #include "wire/recipient_gate.hpp"
 #include "wire/service_path.hpp"

@@ -4,7 +4,7 @@
 ///
 /// Later tells do not count, and each period must see fewer of the earlier ones. So a wait that ends when the
 /// backlog is stuck cannot last for ever, however busy the mailboxes stay.
-#include "mailbox_list.hpp"
+#include "node/messaging/common/mailbox_list.hpp"
 #include <chrono>
 #include <memory>
 #include <vector>

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Connects a node's ShapeDirectory to its tells, its log and its counters (wire.md, Declarations).
-#include "node_access.hpp"
-#include "via_path.hpp"
+#include "node/messaging/common/node_access.hpp"
+#include "node/messaging/common/via_path.hpp"
 #include "wire/shape_directory.hpp"
 #include <cstdint>
 #include <memory>

@@ -6,8 +6,8 @@
 #include "base/what_of.hpp"
 #include "forwarding.hpp"
 #include "net/application_calls.hpp"
+#include "node/messaging/sending/outlet.hpp"
 #include "open_calls.hpp"
-#include "outlet.hpp"
 #include <boost/asio/execution_context.hpp>
 #include <boost/asio/query.hpp>
 #include <cstring>

@@ -4,7 +4,7 @@
 #include "base/actor_access.hpp"
 #include "base/brief_mutex.hpp"
 #include "cluster/state/credibility.hpp"
-#include "published_state.hpp"
+#include "node/messaging/common/published_state.hpp"
 #include <algorithm>
 #include <array>
 #include <memory>

@@ -2,7 +2,7 @@
 #include "local_replies.hpp"
 
 #include "base/what_of.hpp"
-#include "via_path.hpp"
+#include "node/messaging/common/via_path.hpp"
 #include <muster/wire/frame.hpp>
 #include <muster/wire/payload_sink.hpp>
 

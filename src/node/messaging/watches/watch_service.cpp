@@ -4,7 +4,7 @@
 #include "base/incarnation_path.hpp"
 #include "cluster/state/credibility.hpp"
 #include "node/common/callbacks.hpp"
-#include "outlet.hpp"
+#include "node/messaging/sending/outlet.hpp"
 #include "transport/route_queues.hpp"
 
 namespace muster {

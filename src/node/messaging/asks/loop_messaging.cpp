@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "loop_messaging.hpp"
 
-#include "delivery_port.hpp"
-#include "lasting_executor.hpp"
 #include "net/time_budget.hpp"
-#include "via_path.hpp"
+#include "node/messaging/common/lasting_executor.hpp"
+#include "node/messaging/common/via_path.hpp"
+#include "node/messaging/handlers/delivery_port.hpp"
 #include "wire/shared_payloads.hpp"
 #include <boost/asio/execution_context.hpp>
 #include <boost/asio/query.hpp>

@@ -2,9 +2,9 @@
 #include "replies.hpp"
 
 #include "base/ask_verdict.hpp"
+#include "node/messaging/common/via_path.hpp"
 #include "outlet.hpp"
 #include "transport/route_queues.hpp"
-#include "via_path.hpp"
 #include "wire/tell_bytes.hpp"
 #include <algorithm>
 #include <bit>

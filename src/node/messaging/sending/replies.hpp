@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Sends a node's replies. A reply that meets a full queue waits here; one that cannot be sent fails its ask.
-#include "asks.hpp"
 #include "base/ask_reserve.hpp"
 #include "base/waiting_line.hpp"
-#include "node_access.hpp"
+#include "node/messaging/asks/asks.hpp"
+#include "node/messaging/common/node_access.hpp"
 #include "reply_routes.hpp"
 #include "wire/session_frames.hpp"
 #include <array>

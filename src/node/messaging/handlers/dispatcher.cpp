@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/node/dispatcher.hpp>
 
-#include "actor_watches.hpp"
 #include "dead_letter_log.hpp"
 #include "delivering.hpp"
 #include "direct_delivery.hpp"
 #include "forwarding.hpp"
 #include "handler_lookup.hpp"
 #include "net/application_calls.hpp"
+#include "node/messaging/watches/actor_watches.hpp"
 #include "open_calls.hpp"
 #include "prefix_mailboxes.hpp"
 #include "wire/ask_path.hpp"

@@ -2,7 +2,7 @@
 #include "responder_state.hpp"
 
 #include "forwarding.hpp"
-#include "outlet.hpp"
+#include "node/messaging/sending/outlet.hpp"
 #include "wire/service_path.hpp"
 #include <exception>
 

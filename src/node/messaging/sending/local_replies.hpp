@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// LocalReplies: takes the replies of this node's entities straight to the loop that has asked.
-#include "delivery_port.hpp"
+#include "node/messaging/handlers/delivery_port.hpp"
 
 namespace muster {
 

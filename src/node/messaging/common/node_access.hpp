@@ -4,7 +4,7 @@
 #include "net/loop_context.hpp"
 #include "net/runtime_gate.hpp"
 #include "net/send_budget.hpp"
-#include "sender.hpp"
+#include "node/messaging/sending/sender.hpp"
 #include <functional>
 #include <memory>
 #include <muster/node/dispatcher.hpp>
