@@ -5,7 +5,7 @@
 #include "base/actor_access.hpp"
 #include "base/ask_verdict.hpp"
 #include "net/application_calls.hpp"
-#include "node/messaging/handlers/delivery_shapes.hpp"
+#include "node/messaging/common/via_path.hpp"
 #include "wire/report_paths.hpp"
 #include <algorithm>
 #include <limits>

@@ -11,7 +11,6 @@
 #include "net/timer_slot.hpp"
 #include "node/messaging/common/future_watch.hpp"
 #include "node/messaging/common/later_calls.hpp"
-#include "node/messaging/handlers/parked_calls.hpp"
 #include <atomic>
 #include <memory>
 #include <optional>
@@ -46,7 +45,6 @@ public:
     /// Destroys `token` after `time`, or when the node stops or the loop closes. One token at a time. The
     /// loop's thread.
     void keep_for(Duration time, mail::Token token);
-    const std::shared_ptr<ParkedCalls>& parked_calls() const noexcept { return parked_calls_; }
 
     /// The ask's number; nothing, and `asker` is left, when too many wait.
     std::optional<std::uint64_t> add_ask(const ActorAddress& to, const PublishedState& members,
@@ -118,7 +116,6 @@ private:
         index_ == 0 ? net::BlockingWatch{runtime_} : net::BlockingWatch{};
     const std::shared_ptr<mail::Inbox> inbox_;
     std::shared_ptr<mail::Mailbox> answers_; ///< set by make()
-    const std::shared_ptr<ParkedCalls> parked_calls_ = std::make_shared<ParkedCalls>();
     FutureWatch futures_;
     MemberUids uids_;
     Asks asks_;

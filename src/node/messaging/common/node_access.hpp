@@ -4,13 +4,14 @@
 #include "net/loop_context.hpp"
 #include "net/runtime_gate.hpp"
 #include "net/send_budget.hpp"
-#include "node/messaging/sending/sender.hpp"
 #include <functional>
 #include <memory>
 #include <muster/node/dispatcher.hpp>
 #include <muster/time.hpp>
 
 namespace muster {
+
+class Sender;
 
 struct NodeAccess {
     /// Calls `use(runtime, sender)` unless the node has ended; says whether it did.

@@ -3,9 +3,11 @@
 /// The sender path of a forwarded tell: "/temp/ask/via/HOPS/ORIGIN" on the forwarding node (wire.md,
 /// Forwarding).
 #include "wire/ask_path.hpp"
+#include "wire/shape_directory.hpp"
 #include <algorithm>
 #include <charconv>
 #include <cstdint>
+#include <muster/wire/tell.hpp>
 #include <optional>
 #include <string_view>
 
@@ -34,6 +36,16 @@ inline std::optional<ViaPath> parse_via_path(std::string_view path) noexcept {
     if (parsed.ec != std::errc{} || parsed.ptr != path.data() + slash) return std::nullopt;
     via.zeros = std::min(path.find_first_not_of('0'), slash - 1);
     return via;
+}
+
+/// The MessageSource::relay of `tell`.
+inline std::uint8_t relay_of(const ReceivedTell& tell) noexcept {
+    if (!tell.sender_path) return 0;
+    const auto via = parse_via_path(wire::path_of(*tell.sender_path));
+    if (!via) [[likely]]
+        return 0;
+    const bool is_known = via->zeros != 0 && via->zeros <= wire::ShapeDirectory::relays_max;
+    return is_known ? static_cast<std::uint8_t>(via->zeros) : wire::detail::MessageSource::unknown_relay;
 }
 
 /// Whether a tell to `path` answers an ask, directly or through a forwarding node.

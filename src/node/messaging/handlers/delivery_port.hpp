@@ -12,9 +12,12 @@
 #include "node/messaging/common/node_access.hpp"
 #include "node/messaging/common/published_state.hpp"
 #include "node/messaging/sending/replies.hpp"
+#include "node/messaging/sending/sender.hpp"
 #include "open_count.hpp"
+#include "parked_calls.hpp"
 #include "transport/loop_receiver.hpp"
 #include "wire/ask_path.hpp"
+#include <algorithm>
 #include <array>
 #include <forward_list>
 #include <muster/metrics.hpp>
@@ -99,7 +102,9 @@ public:
           reports_sent(metrics.counter("node.reports.sent")),
           reports_delivered(metrics.counter("node.reports.delivered")),
           self(node.transport->self().address().to_string()),
-          ask_front(self + std::string{wire::ask_path_front}) {}
+          ask_front(self + std::string{wire::ask_path_front}), parked_calls(loops.size()) {
+        std::ranges::generate(parked_calls, [] { return std::make_shared<ParkedCalls>(); });
+    }
 
     /// `target` without this node's address.
     std::string_view without_address(std::string_view target) const noexcept {
@@ -183,6 +188,7 @@ public:
 
     // Set before the node starts.
     bool asks_expire = false;
+    std::vector<std::shared_ptr<ParkedCalls>> parked_calls; ///< by loop
     std::shared_ptr<mail::BacklogMonitor> backlogs;
     std::shared_ptr<detail::FailedAsks> failed_asks;
     std::shared_ptr<AskDiagnosis> ask_diagnosis;

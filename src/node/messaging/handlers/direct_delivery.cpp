@@ -4,7 +4,7 @@
 #include "base/ensure.hpp"
 #include "handler_lookup.hpp"
 #include "mailbox/direct_recipient.hpp"
-#include "node/messaging/watches/actor_watches.hpp"
+#include "wire/watch_path.hpp"
 #include <algorithm>
 #include <array>
 #include <optional>
@@ -113,10 +113,8 @@ private:
     bool give_to_node(const HandlerLookup& lookup, const ReceivedTell& tell, transport::Detour& detour) {
         const std::string_view path = lookup.own_path(tell.target_path);
         if (HandlerLookup::may_have_handler(path) || !lookup.is_for_node(tell)) return false;
-        if (path == watch_path) {
-            const auto message = WatchMessage::decode(tell.payload);
-            if (message && message->kind == WatchMessage::Kind::Watch) has_detoured_watch_ = true;
-        }
+        if (path == watch_path && read_watch_kind(tell.payload) == WatchMessageKind::Watch)
+            has_detoured_watch_ = true;
 
         const Loops& loops = loop_.port->loops;
         const std::size_t waits_on = LoopMessaging::loop_of_ask(wire::ask_number(path, tell.ask).value_or(0));

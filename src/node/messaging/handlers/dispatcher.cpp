@@ -7,11 +7,11 @@
 #include "forwarding.hpp"
 #include "handler_lookup.hpp"
 #include "net/application_calls.hpp"
-#include "node/messaging/watches/actor_watches.hpp"
 #include "open_calls.hpp"
 #include "prefix_mailboxes.hpp"
 #include "wire/ask_path.hpp"
 #include "wire/service_path.hpp"
+#include "wire/watch_path.hpp"
 #include <algorithm>
 #include <array>
 #include <boost/unordered/unordered_flat_map.hpp>

@@ -3,7 +3,7 @@
 
 #include "net/application_calls.hpp"
 #include "node/messaging/common/via_path.hpp"
-#include "node/messaging/watches/actor_watches.hpp"
+#include "wire/watch_path.hpp"
 #include <algorithm>
 #include <array>
 #include <boost/container/static_vector.hpp>

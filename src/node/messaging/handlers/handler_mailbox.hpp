@@ -101,6 +101,10 @@ public:
     std::shared_ptr<LoopMessaging> home_loop() const noexcept {
         return home_ ? home_->loops[loop_] : nullptr;
     }
+    /// Those of its loop, or new ones on an executor.
+    std::shared_ptr<ParkedCalls> parked_calls() const {
+        return home_ ? home_->parked_calls[loop_] : std::make_shared<ParkedCalls>();
+    }
     /// Inside handle(): when `ask` was admitted. Empty unless it is an ask that may expire.
     std::optional<Instant> admitted_at(const Delivery& ask) const noexcept;
     /// Where the calls run: the call of such an ask has ended.

@@ -39,15 +39,10 @@ void drop_for_ended(const Delivery& tell) {
     HandlerMailbox::report_drop(tell.raw(), *detail::MailboxCall::of(tell).origin, mail::Drop::Ended, true);
 }
 
-std::shared_ptr<ParkedCalls> parked_calls_of(const HandlerMailbox& mailbox) {
-    const std::shared_ptr<LoopMessaging> loop = mailbox.home_loop();
-    return loop ? loop->parked_calls() : std::make_shared<ParkedCalls>();
-}
-
 } // namespace
 
 OpenCalls::OpenCalls(const std::shared_ptr<HandlerMailbox>& mailbox, std::size_t calls_max, bool has_strand)
-    : mailbox_(mailbox), calls_max_(calls_max), parked_(has_strand ? parked_calls_of(*mailbox) : nullptr),
+    : mailbox_(mailbox), calls_max_(calls_max), parked_(has_strand ? mailbox->parked_calls() : nullptr),
       watch_(std::make_shared<StuckCallWatch>(mailbox, calls_max)) {}
 
 std::shared_ptr<CoroutineCall> OpenCalls::new_call(const HandlerMailbox& mailbox,

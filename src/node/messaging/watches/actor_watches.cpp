@@ -23,12 +23,10 @@ std::string WatchMessage::encode() const {
 }
 
 std::optional<WatchMessage> WatchMessage::decode(std::span<const std::byte> bytes) {
-    if (bytes.size() < watch_head_bytes || bytes.size() > watch_head_bytes + ActorAddress::path_bytes_max)
-        return std::nullopt;
-    const auto kind = static_cast<Kind>(bytes.front());
-    if (kind > Kind::Ended) return std::nullopt;
+    const auto kind = read_watch_kind(bytes);
+    if (!kind) return std::nullopt;
     const Slice text{bytes.subspan(watch_head_bytes)};
-    return WatchMessage{kind, read_little_endian<std::uint64_t>(bytes, 1), std::string{text.text()}};
+    return WatchMessage{*kind, read_little_endian<std::uint64_t>(bytes, 1), std::string{text.text()}};
 }
 
 /// What a full queue drops is repeated later, except an Unwatch, which the peer's Ended prompts again.
