@@ -38,16 +38,25 @@ TRANSPORT_PARTS = {
     'transport/association': {'transport/common', 'transport/sending', 'transport/receiving', 'transport/connecting'},
 }
 BELOW_TRANSPORT_PARTS = BELOW_TRANSPORT | TRANSPORT_VALUES | {'tls', 'transport'}
+# The folders of messaging, and the folders that each may include (node.md, Messaging).
+MESSAGING_PARTS = {
+    'node/messaging/common': set(),
+    'node/messaging/asks': {'node/messaging/common'},
+    'node/messaging/sending': {'node/messaging/common', 'node/messaging/asks'},
+    'node/messaging/handlers': {'node/messaging/common', 'node/messaging/asks', 'node/messaging/sending'},
+    'node/messaging/watches': {'node/messaging/common', 'node/messaging/asks', 'node/messaging/sending'},
+    'node/messaging': {f'node/messaging/{part}' for part in ('common', 'asks', 'sending', 'handlers', 'watches')},
+}
 # The folders of the node, and the folders that each may include (node.md, Folders).
 NODE_PARTS = {
     'node/common': set(),
-    'node/messaging': {'node/common', 'mailbox'},
+    **{part: below | {'node/common', 'mailbox'} for part, below in MESSAGING_PARTS.items()},
     'node/lease': {'node/common'},
     'node/metadata': {'node/common'},
     'node/note': {'node/common', 'node/lease'},
     'node/ownership': {'node/common'},
     'node/removal': {'node/common'},
-    'node/shutdown': {'node/common', 'node/messaging', 'mailbox'},
+    'node/shutdown': {'node/common', 'mailbox'} | set(MESSAGING_PARTS),
 }
 # The folders of the entity runtime from the bottom up (actors.md, Folders). The files beside them are on top.
 ACTORS = pathlib.PurePath('src/entities/runtime')
@@ -169,6 +178,8 @@ def layer_of(path):
         if rest[1] in ('node_internals.hpp',
                        'group_reporter.hpp', 'leave_steps.hpp', 'own_stalls.hpp'):
             return 'node'
+        if rest[1] == 'messaging':
+            return '/'.join(rest[:-1])
         return 'node/daemon' if len(rest) == 2 else f'node/{rest[1]}'
     return rest[0] if rest[0] in ALLOWED else None
 
@@ -287,6 +298,10 @@ SELF_TEST = [
     ('src/transport/link/link.cpp', 'auto t = std::chrono::steady_clock::now();', 'pure'),
     ('src/node/daemon.cpp', '#include <muster/runtime.hpp>', 'layers'),
     ('src/node/daemon.cpp', '#include "messaging/asks/asks.hpp"', None),
+    ('src/node/messaging/sending/outlet.cpp', '#include "node/messaging/asks/asks.hpp"', None),
+    ('src/node/messaging/common/node_port.cpp', '#include "node/messaging/asks/asks.hpp"', 'layers'),
+    ('src/node/messaging/sending/outlet.cpp', '#include "../handlers/delivery_port.hpp"', 'layers'),
+    ('src/node/messaging/watches/watches.cpp', '#include "node/messaging/handlers/delivery_port.hpp"', 'layers'),
     ('src/entities/shards/group/router.cpp', '#include "node/messaging/asks/asks.hpp"', 'layers'),
     ('src/topics/inlet.cpp', '#include "../node/messaging/asks/asks.hpp"', 'layers'),
     ('src/topics/inlet.cpp', '#include <muster/sharding/shard_group.hpp>', 'layers'),
@@ -340,9 +355,10 @@ SELF_TEST = [
     ('src/entities/runtime/cell/cell.cpp', '#include "node/messaging/asks/asks.hpp"', 'layers'),
 ]
 SELF_TEST_TREE = ['include/muster/time.hpp', 'include/muster/management/server.hpp', 'src/cluster/core/core.hpp', 'include/muster/runtime.hpp', 'include/muster/wire/frame.hpp',
-                  'include/muster/net/runtime.hpp', 'src/uring/ring.hpp', 'src/net/secret.hpp', 'src/node/messaging/asks/asks.hpp',
+                  'include/muster/net/runtime.hpp', 'src/uring/ring.hpp', 'src/net/secret.hpp',
+                  'src/node/messaging/asks/asks.hpp',
                   'include/muster/sharding/shard_group.hpp', 'src/entities/runtime/cell/cell.hpp', 'src/entities/runtime/actor_host.hpp',
-                  'src/entities/store/call.hpp']
+                  'src/entities/store/call.hpp', 'src/node/messaging/handlers/delivery_port.hpp']
 
 
 def self_test():

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "loop_messaging.hpp"
 
+#include "ask_port.hpp"
 #include "net/time_budget.hpp"
 #include "node/messaging/common/lasting_executor.hpp"
 #include "node/messaging/common/via_path.hpp"
-#include "node/messaging/handlers/delivery_port.hpp"
 #include "wire/shared_payloads.hpp"
 #include <boost/asio/execution_context.hpp>
 #include <boost/asio/query.hpp>
@@ -26,35 +26,27 @@ boost::asio::execution_context& context_of(const boost::asio::any_io_executor& e
 
 class LoopMessaging::Answers final : public mail::Mailbox {
 public:
-    explicit Answers(const std::shared_ptr<LoopMessaging>& loop)
-        : Mailbox("the completion of an ask", loop->inbox(), answer_limits), index_(loop->index()) {}
+    Answers(LoopMessaging& loop, const AskPort& port)
+        : Mailbox("the completion of an ask", loop.inbox(), answer_limits), loop_(loop), port_(port) {}
 
 private:
-    bool handle(const ReceivedTell& tell, const mail::Origin& origin, const mail::Caller&) noexcept override {
-        const auto number = wire::ask_number(origin.port->own_path(tell.target_path), tell.ask);
+    bool handle(const ReceivedTell& tell, const mail::Origin&, const mail::Caller&) noexcept override {
+        const auto number = wire::ask_number(port_.own_path(tell.target_path), tell.ask);
         // Applications keep answers, and a small one must not keep a whole receive buffer.
         ReceivedTell answer = tell;
         if (tell.payload.size() < wire::referred_payload_bytes_min) answer.payload_owner = nullptr;
-        if (number) origin.port->loops[index_]->answer(*number, answer, *origin.port);
+        if (number) loop_.answer(*number, answer, port_);
         return true;
     }
-    void drop(const ReceivedTell&, const mail::Origin& origin, mail::Drop) override {
-        origin.port->node.gate->pass([&](net::Runtime&) { origin.port->mailboxes.full->add(); });
+    void drop(const ReceivedTell&, const mail::Origin&, mail::Drop) override {
+        port_.node.gate->pass([&](net::Runtime&) { port_.mailboxes.full->add(); });
     }
     void on_lane_paused(const mail::Origin&) override {}
 
-    const std::size_t index_; ///< of its loop, which the port of each letter keeps
+    // The Origin of each letter keeps both.
+    LoopMessaging& loop_;
+    const AskPort& port_;
 };
-
-std::shared_ptr<LoopMessaging> LoopMessaging::make(net::Runtime& runtime, std::shared_ptr<RuntimeGate> node,
-                                                   std::size_t index, std::uint64_t first_ask,
-                                                   Asks::FailureObserver observer,
-                                                   std::shared_ptr<AskDiagnosis> diagnosis) {
-    auto loop = std::make_shared<LoopMessaging>(runtime, std::move(node), index, first_ask,
-                                                std::move(observer), std::move(diagnosis));
-    if (index != 0) loop->answers_ = mail::Mailbox::make<Answers>(loop);
-    return loop;
-}
 
 LoopMessaging::LoopMessaging(net::Runtime& runtime, std::shared_ptr<RuntimeGate> node, std::size_t index,
                              std::uint64_t first_ask, Asks::FailureObserver observer,
@@ -76,6 +68,10 @@ bool LoopMessaging::is_running_here() const {
 }
 
 // --- asks
+
+void LoopMessaging::open_answers(const AskPort& port) {
+    answers_ = mail::Mailbox::make<Answers>(*this, port);
+}
 
 std::optional<std::uint64_t> LoopMessaging::add_ask(const ActorAddress& to, const PublishedState& members,
                                                     Instant deadline, Asks::Asker& asker, Asks::Kind kind,
@@ -113,7 +109,7 @@ void LoopMessaging::fail_ask(std::uint64_t number, Error why) {
     asks_.fail(number & ask_place_mask, std::move(why));
 }
 
-void LoopMessaging::answer(std::uint64_t number, const ReceivedTell& tell, const Delivery::Port& port) {
+void LoopMessaging::answer(std::uint64_t number, const ReceivedTell& tell, const AskPort& port) {
     if (tell.from == &self_) return asks_.answer(number & ask_place_mask, tell, Asks::From::AnyNode);
     const bool is_forwarded = (number & forwarded_ask_bit) != 0 && tell.from && port.may_forward(*tell.from);
     const std::uint64_t own_bits =

@@ -18,6 +18,8 @@
 
 namespace muster {
 
+class AskPort;
+
 /// Thread-safe, except where a comment names the loop's thread.
 class LoopMessaging : public std::enable_shared_from_this<LoopMessaging> {
 public:
@@ -28,10 +30,6 @@ public:
     }
 
     /// `index` is 0 for the node's loop, and 1 + i for worker i. `first_ask` is random.
-    static std::shared_ptr<LoopMessaging> make(net::Runtime& runtime, std::shared_ptr<RuntimeGate> node,
-                                               std::size_t index, std::uint64_t first_ask,
-                                               Asks::FailureObserver observer,
-                                               std::shared_ptr<AskDiagnosis> diagnosis);
     LoopMessaging(net::Runtime& runtime, std::shared_ptr<RuntimeGate> node, std::size_t index,
                   std::uint64_t first_ask, Asks::FailureObserver observer,
                   std::shared_ptr<AskDiagnosis> diagnosis);
@@ -59,7 +57,7 @@ public:
     void set_ticket(std::uint64_t number, const WaitTicket& ticket);
     void fail_ask(std::uint64_t number, Error why);
     /// The loop's thread.
-    void answer(std::uint64_t number, const ReceivedTell& tell, const Delivery::Port& port);
+    void answer(std::uint64_t number, const ReceivedTell& tell, const AskPort& port);
     /// Calls `fail` on this loop if any ask waits, after the answers that have arrived. The thread of the
     /// node's loop.
     void fail_asks(std::function<void(Asks&)> fail);
@@ -75,6 +73,8 @@ public:
     bool is_suspected(const PublishedState& members, const ActorAddress& to) {
         return uids_.is_suspected(members, to);
     }
+    /// Of a worker, before the node starts: makes answers().
+    void open_answers(const AskPort& port);
     /// Of a worker: takes the answers to its asks there.
     const std::shared_ptr<mail::Mailbox>& answers() const noexcept { return answers_; }
 
@@ -115,7 +115,7 @@ private:
     const net::BlockingWatch blocking_watch_ =
         index_ == 0 ? net::BlockingWatch{runtime_} : net::BlockingWatch{};
     const std::shared_ptr<mail::Inbox> inbox_;
-    std::shared_ptr<mail::Mailbox> answers_; ///< set by make()
+    std::shared_ptr<mail::Mailbox> answers_; ///< set by open_answers()
     FutureWatch futures_;
     MemberUids uids_;
     Asks asks_;

@@ -47,13 +47,6 @@ std::string failure_after_forward(std::string_view payload) {
 
 } // namespace
 
-void Delivery::Port::note_handler_failed(std::string_view target, const std::string& what) const {
-    node.gate->pass([&](net::Runtime& runtime) {
-        mailboxes.failed->add();
-        runtime.log().error("node.mailbox.threw", {}, {{"target", std::string{target}}, {"error", what}});
-    });
-}
-
 boost::asio::any_io_executor Delivery::Port::current_executor() const {
     const LoopMessaging* loop = loops.front().get();
     node.pass([&](const net::Runtime&, const Sender& sender) {
@@ -76,21 +69,6 @@ std::optional<std::chrono::milliseconds> Delivery::Port::time_left(const detail:
     if (!time) return std::nullopt;
     const Duration left = time.deadline - now().value_or(time.deadline);
     return std::chrono::floor<std::chrono::milliseconds>(std::max(left, Duration{}));
-}
-
-void Delivery::Port::set_uid(Uid uid) {
-    if (prefixes_.front().uid() != uid)
-        prefix_.store(&prefixes_.emplace_front(uid), std::memory_order_release);
-}
-
-void Delivery::Port::use_fair_queues(std::shared_ptr<wire::ExcessBudget> budget) {
-    excess_budget = std::move(budget);
-    if (const auto dispatcher = handlers.lock()) dispatcher->enable_prefix_pauses();
-}
-
-std::string_view Delivery::Port::parse_own_path(std::string_view path) const noexcept {
-    const auto named = parse_incarnation_path(path);
-    return named && named->uid == prefix().uid() ? named->path : path;
 }
 
 namespace {

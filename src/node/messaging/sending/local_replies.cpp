@@ -15,7 +15,7 @@ constexpr std::size_t local_reply_bytes_max = std::size_t{1} << 30U;
 
 } // namespace
 
-LocalReplies::LocalReplies(std::shared_ptr<Delivery::Port> port, std::size_t loop)
+LocalReplies::LocalReplies(std::shared_ptr<SendPort> port, std::size_t loop)
     : Feed("the completion of an ask", port->loops[loop]->inbox()), port_(std::move(port)),
       loop_(*port_->loops[loop]) {}
 

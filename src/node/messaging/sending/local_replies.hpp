@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// LocalReplies: takes the replies of this node's entities straight to the loop that has asked.
-#include "node/messaging/handlers/delivery_port.hpp"
+#include "send_port.hpp"
 
 namespace muster {
 
 /// Any thread.
 class LocalReplies final : public mail::Feed, public std::enable_shared_from_this<LocalReplies> {
 public:
-    LocalReplies(std::shared_ptr<Delivery::Port> port, std::size_t loop);
+    LocalReplies(std::shared_ptr<SendPort> port, std::size_t loop);
 
     /// False if the reply is too large or too many wait. It then goes the ordinary way, which reports that.
     bool add(std::uint64_t number, const Tell& reply);
@@ -26,7 +26,7 @@ private:
     bool push(Reply&& reply);
     bool serve(const mail::Caller& caller) noexcept override;
 
-    const std::shared_ptr<Delivery::Port> port_;
+    const std::shared_ptr<SendPort> port_;
     LoopMessaging& loop_; ///< kept by port_
 
     // The loop's thread.

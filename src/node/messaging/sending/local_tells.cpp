@@ -22,8 +22,8 @@ constexpr mail::Limits via_loop_limits{.bytes_max = std::size_t{8} << 20};
 /// To the Dispatcher it is a lane of the transport: a full mailbox holds its gate.
 class LocalTells::ViaLoop final : public mail::Mailbox {
 public:
-    explicit ViaLoop(std::shared_ptr<mail::Inbox> inbox)
-        : Mailbox("tells from a worker", std::move(inbox), via_loop_limits) {}
+    explicit ViaLoop(const SendPort& port)
+        : Mailbox("tells from a worker", port.loops.front()->inbox(), via_loop_limits), port_(port) {}
 
     std::shared_ptr<DeliveryGate> make_gate(std::weak_ptr<mail::BacklogMonitor> backlogs) {
         return std::make_shared<Gate>(std::static_pointer_cast<ViaLoop>(shared_from_this()),
@@ -72,25 +72,26 @@ private:
         if (holds_ != 0) return false;
         try {
             wire::RecipientGate& gate = *origin.recipient_gate;
-            if (origin.port->excess_budget && !gate.can_hold_recipients())
-                gate.set_local_budget(origin.port->excess_budget);
+            if (port_.excess_budget && !gate.can_hold_recipients())
+                gate.set_local_budget(port_.excess_budget);
             gate.count_excess({&tell, 1});
-            if (const auto handlers = origin.port->handlers.lock()) handlers->dispatch({&tell, 1});
+            if (const auto handlers = port_.handlers.lock()) handlers->dispatch({&tell, 1});
         } catch (...) {
-            origin.port->note_handler_failed(tell.target_path, what_of(std::current_exception()));
+            port_.note_handler_failed(tell.target_path, what_of(std::current_exception()));
         }
         return true;
     }
-    void drop(const ReceivedTell&, const mail::Origin& origin, mail::Drop) override {
-        origin.port->node.gate->pass([&](net::Runtime&) { origin.port->mailboxes.stopped->add(); });
+    void drop(const ReceivedTell&, const mail::Origin&, mail::Drop) override {
+        port_.node.gate->pass([&](net::Runtime&) { port_.mailboxes.stopped->add(); });
     }
     void on_lane_paused(const mail::Origin&) override {}
 
+    const SendPort& port_; ///< kept by the Origin of each letter
     std::atomic<std::size_t> holds_{0};
 };
 
-LocalTells::LocalTells(std::shared_ptr<Delivery::Port> port)
-    : port_(std::move(port)), via_loop_(mail::Mailbox::make<ViaLoop>(port_->loops.front()->inbox())),
+LocalTells::LocalTells(std::shared_ptr<SendPort> port)
+    : port_(std::move(port)), via_loop_(mail::Mailbox::make<ViaLoop>(*port_)),
       dispatched_(std::make_shared<std::atomic<std::uint64_t>>(0)), batches_(port_->loops.size()) {
     port_->feeders.add(via_loop_);
 }
@@ -202,8 +203,9 @@ void LocalTells::update_origins() {
     membership_version_ = port_->published.version();
     const UniqueAddress self = port_->published.state()->self;
     if (origin_ && origin_->from == self) return;
-    origin_ = mail::make_origin(self, nullptr, port_);
-    origin_via_loop_ = mail::make_origin(self, via_loop_->make_gate(port_->backlogs), port_);
+    origin_ = mail::make_origin(self, nullptr, port_->shared_from_this());
+    origin_via_loop_ =
+        mail::make_origin(self, via_loop_->make_gate(port_->backlogs), port_->shared_from_this());
 }
 
 void LocalTells::keep_until_dispatched(mail::Token token) {

@@ -3,7 +3,7 @@
 /// LocalTells delivers the tells that one worker sends to its own node, so that most of those tells avoid the
 /// transport and the node's loop (internals/workers.md, Local tells).
 #include "base/ask_reserve.hpp"
-#include "node/messaging/handlers/delivery_port.hpp"
+#include "send_port.hpp"
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <memory>
 #include <string>
@@ -15,7 +15,7 @@ namespace muster {
 /// node's loop, which passes the tell to the Dispatcher. Use the class on the worker's thread.
 class LocalTells {
 public:
-    explicit LocalTells(std::shared_ptr<Delivery::Port> port);
+    explicit LocalTells(std::shared_ptr<SendPort> port);
 
     /// Nothing for a tell that has a lane of its own in the transport: a priority tell, or an answer that no
     /// worker waits for.
@@ -53,7 +53,7 @@ private:
     TellResult offer(mail::Mailbox& mailbox, mail::LetterBatch& batch, const Tell& tell,
                      const mail::Origin& origin);
 
-    const std::shared_ptr<Delivery::Port> port_;
+    const std::shared_ptr<SendPort> port_;
     const std::shared_ptr<ViaLoop> via_loop_;
     const std::shared_ptr<std::atomic<std::uint64_t>> dispatched_; ///< of sent_via_loop_
     std::shared_ptr<const mail::Origin> origin_;

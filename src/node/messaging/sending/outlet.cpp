@@ -11,7 +11,7 @@ constexpr std::size_t outlet_peers_max = 4096;
 
 } // namespace
 
-Outlet::Outlet(net::Runtime& worker, std::shared_ptr<Delivery::Port> port, std::size_t loop)
+Outlet::Outlet(net::Runtime& worker, std::shared_ptr<SendPort> port, std::size_t loop)
     : worker_(worker), port_(std::move(port)), loop_(*port_->loops[loop]), local_(port_) {}
 
 void Outlet::post_after(Duration pause, UniqueFunction<void()> action) const {

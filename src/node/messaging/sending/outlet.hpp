@@ -29,7 +29,7 @@ public:
     /// Until a tell that found a mailbox of this node full is tried again.
     static constexpr std::chrono::microseconds local_retry_interval{200};
 
-    Outlet(net::Runtime& worker, std::shared_ptr<Delivery::Port> port, std::size_t loop);
+    Outlet(net::Runtime& worker, std::shared_ptr<SendPort> port, std::size_t loop);
 
     /// Any thread.
     bool belongs_to(const net::Runtime* worker) const noexcept { return &worker_ == worker; }
@@ -83,7 +83,7 @@ private:
     std::optional<TellResult> offer(const WaitingRoom::Call& call) override;
 
     net::Runtime& worker_;
-    const std::shared_ptr<Delivery::Port> port_;
+    const std::shared_ptr<SendPort> port_;
     LoopMessaging& loop_; ///< kept by port_
     LocalTells local_;
     std::map<Address, Peer> peers_;

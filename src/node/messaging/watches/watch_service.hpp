@@ -4,7 +4,7 @@
 #include "actor_watches.hpp"
 #include "backlog_progress.hpp"
 #include "net/timer_slot.hpp"
-#include "node/messaging/handlers/delivery_port.hpp"
+#include "node/messaging/sending/send_port.hpp"
 #include "pending_watches.hpp"
 #include "watch_callbacks.hpp"
 #include "watches.hpp"
@@ -18,7 +18,7 @@ class WatchService : public std::enable_shared_from_this<WatchService> {
 public:
     /// The ids of watches start at `random`, so that a notice for this process's predecessor matches none of
     /// them.
-    WatchService(net::Runtime& runtime, std::shared_ptr<Delivery::Port> port, std::uint64_t random) noexcept
+    WatchService(net::Runtime& runtime, std::shared_ptr<SendPort> port, std::uint64_t random) noexcept
         : runtime_(runtime), port_(std::move(port)), actor_watches_(ActorWatches::watches_max, random / 2) {}
 
     /// As ClusterDaemonHandle::watch. The callback runs on `loop`, and must not throw. Any thread.
@@ -65,7 +65,7 @@ private:
     std::shared_ptr<WatchCallbacks> callbacks();
 
     net::Runtime& runtime_;
-    const std::shared_ptr<Delivery::Port> port_;
+    const std::shared_ptr<SendPort> port_;
     bool is_stopped_ = false;
     std::weak_ptr<WatchCallbacks> callbacks_; ///< the loop owns them, so they do not outlive the Runtime
     Watches watches_;
