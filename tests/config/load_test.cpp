@@ -7,6 +7,7 @@
 #include "scratch_file.hpp"
 #include <array>
 #include <gmock/gmock.h>
+#include <muster/config/values.hpp>
 #include <sstream>
 
 namespace muster::config {
@@ -409,6 +410,24 @@ TEST(Load, GivesAProgramItsSettingsAndItsArguments) {
     EXPECT_THAT(config.arguments, ElementsAre("-v", "in", "5", "--own=1", "--seeds", "--dc"));
     EXPECT_THAT(config.warnings, ElementsAre(HasSubstr("did you mean --seed?")));
     EXPECT_THAT(output_of(ExitCode::Usage, {"--cache-bytes=0"}, {}, program), HasSubstr("use 1 or more"));
+}
+
+TEST(Load, LeavesNoBooleanAfterASwitchToTheProgram) {
+    bool is_verbose = false;
+    Program program{.name = "shop", .takes_arguments = true};
+    program.settings.add("verbose", boolean(is_verbose), "Prints more.");
+    for (const char* const word :
+         {"false", "off", "No", "disable", "0", "true", "on", "YES", "enable", "1"}) {
+        const bool is_on = parse_boolean(word).value();
+        is_verbose = !is_on;
+        EXPECT_THAT(loaded({"--verbose", word, "in"}, {}, program).arguments, ElementsAre("in")) << word;
+        EXPECT_EQ(is_verbose, is_on) << word;
+    }
+    for (const char* const word : {"n", "F", "disabled", "none", "\"false\"", ""})
+        EXPECT_THAT(output_of(ExitCode::Usage, {"--insecure", word}, {}, program), HasSubstr("--insecure"))
+            << word;
+    EXPECT_THAT(loaded({"--check-config", "no", "--verbose", "--", "0"}, {}, program).arguments,
+                ElementsAre("0"));
 }
 
 TEST(Load, RefusesAMalformedCommandLine) {
