@@ -31,7 +31,7 @@ std::string_view environment_value(const std::vector<std::string>& environment, 
 /// The items of a variable's value. An empty value sets nothing: compose files write MUSTER_SEED= for that.
 Items environment_items(std::string_view value, const Setting& setting);
 /// A MUSTER_ variable that is not a setting is an error if it resembles one. Otherwise it gets a warning,
-/// unless Kubernetes or the CLI defines it.
+/// unless the CLI reads it. What Kubernetes or Docker defines is skipped, even under the name of a setting.
 result<GivenSettings> read_environment(const std::vector<std::string>& environment, const Settings& known,
                                        std::vector<std::string>& warnings);
 /// Whether the variable is set, and has only blanks.

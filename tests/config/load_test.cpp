@@ -251,6 +251,41 @@ TEST(Load, TrimsVariablesAndRefusesWhatIsNoHost) {
     EXPECT_THAT(output_of(ExitCode::Usage, {"--seed", "other@a:1"}), HasSubstr("another cluster"));
 }
 
+TEST(Load, SkipsTheVariablesOfAServiceThatAreNamedLikeSettings) {
+    std::uint16_t client_port = 1;
+    std::uint16_t service_port = 1;
+    std::string service_host = "own";
+    std::string feed_port;
+    Program program;
+    program.settings.add("client-port", integer(client_port, 1, 65535), "A port.");
+    program.settings.add("service-port", integer(service_port, 1, 65535), "A port.");
+    program.settings.add("service-host", text(service_host), "A host.");
+    program.settings.add("feed-port", text(feed_port), "A URL.");
+    const std::string link = "MUSTER_PORT_2551_TCP=tcp://10.0.0.1:2551";
+    loaded({},
+           {"MUSTER_CLIENT_PORT=tcp://10.0.0.2:7000", link, "MUSTER_SERVICE_HOST=10.0.0.1",
+            "MUSTER_SERVICE_PORT=2551"},
+           program);
+    EXPECT_EQ(client_port, 1);
+    EXPECT_EQ(service_port, 1);
+    EXPECT_EQ(service_host, "own");
+
+    loaded({}, {link, "MUSTER_CLIENT_PORT=2551", "MUSTER_SERVICE_PORT=51", "MUSTER_FEED_PORT=tcp://feed:1"},
+           program);
+    EXPECT_EQ(client_port, 2551);
+    EXPECT_EQ(service_port, 51);
+    EXPECT_EQ(feed_port, "tcp://feed:1");
+}
+
+TEST(Load, SkipsTheVariablesOfDockersLinks) {
+    EXPECT_THAT(loaded({}, {"MUSTER_SEED_NAME=/web/muster-seed", "MUSTER_SEED_ENV_MUSTER_DC=east",
+                            "MUSTER_SEED_PORT_1_TCP_START=tcp://10.0.0.1:1",
+                            "MUSTER_SEED_PORT_1_TCP_PORT_END=3", "MUSTER_LEASE_NAME=/web/muster_lease"})
+                    .warnings,
+                IsEmpty());
+    EXPECT_THAT(output_of(ExitCode::Usage, {}, {"MUSTER_SEED_NAME=alpha"}), HasSubstr("MUSTER_SEED?"));
+}
+
 TEST(Load, WarnsOfUnknownVariablesButNotOfThoseOfKubernetes) {
     EXPECT_THAT(loaded({}, {"MUSTER_PORT=2551"}).warnings,
                 ElementsAre("MUSTER_PORT is not a setting and is ignored"));
