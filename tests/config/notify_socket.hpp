@@ -18,7 +18,9 @@ namespace muster::config {
 class NotifySocket {
 public:
     NotifySocket() {
-        const std::string name = "@muster-test-notify-" + std::to_string(::getpid());
+        static int units = 0; // a process remembers which socket it has notified
+        const std::string name =
+            "@muster-test-notify-" + std::to_string(::getpid()) + '-' + std::to_string(++units);
         sockaddr_un address{.sun_family = AF_UNIX, .sun_path = {}};
         name.copy(address.sun_path + 1, name.size() - 1, 1);
         const auto bytes = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + name.size());

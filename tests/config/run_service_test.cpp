@@ -181,8 +181,10 @@ TEST_F(RunService, FeedsTheUnitsWatchdogBetweenTwoNodesUnlessTheApplicationDoesN
     const NotifySocket systemd;
     int starts = 0;
     const auto application = [&](Service& service) {
-        EXPECT_TRUE(systemd.is_fed());
-        if (++starts == 2) return run_until_up(service);
+        if (++starts == 2) {
+            EXPECT_TRUE(systemd.is_fed());
+            return run_until_up(service);
+        }
         const int code = run_until_downed(service);
         EXPECT_TRUE(systemd.is_fed());
         EXPECT_TRUE(systemd.expires());

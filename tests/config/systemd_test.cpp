@@ -4,7 +4,9 @@
 
 #include "../support/forked.hpp"
 #include "notify_socket.hpp"
+#include <boost/asio/co_spawn.hpp>
 #include <latch>
+#include <muster/net/log_uncaught.hpp>
 #include <sys/stat.h>
 #include <vector>
 
@@ -17,10 +19,52 @@ Config unit_config(Items arguments = {}) {
              {"MUSTER_LOG_LEVEL=off", "MUSTER_MANAGEMENT_LISTEN=off", "MUSTER_LISTEN=127.0.0.1:0"}));
 }
 
+/// Runs the loop, as a program may do by itself, until the work that is queued has had its turn.
+void run_first_iterations(const Service& service) {
+    net::Runtime& loop = service.runtime();
+    loop.post([&loop] {
+        loop.schedule(loop.monotonic_now() + std::chrono::milliseconds{1}, [&loop] { loop.stop(); });
+    });
+    loop.run();
+}
+
 TEST(Systemd, HearsNothingIfTheSettingIsOff) {
     const NotifySocket systemd;
-    EXPECT_TRUE(Service::start(unit_config({"--systemd-notify=false"})));
+    run_first_iterations(Service::start(unit_config({"--systemd-notify=false"})).value());
     EXPECT_EQ(systemd.next({}), "");
+}
+
+TEST(Systemd, HearsNothingUntilTheApplicationIsBuiltAndItsCoroutinesHaveBegun) {
+    const NotifySocket systemd;
+    const Service service = Service::start(unit_config()).value();
+    EXPECT_EQ(systemd.next(std::chrono::milliseconds{100}), "") << "any message would start the watchdog";
+    std::string before_the_port = "no call";
+    const auto open_port = [&]() -> boost::asio::awaitable<void> {
+        before_the_port = systemd.next({});
+        co_return;
+    };
+    co_spawn(service.runtime().executor(), open_port, log_uncaught);
+    run_first_iterations(service);
+    EXPECT_EQ(before_the_port, "");
+    EXPECT_EQ(systemd.next(), "READY=1");
+}
+
+TEST(Systemd, HearsOfNoApplicationThatGivesUp) {
+    const NotifySocket systemd;
+    EXPECT_EQ(run_service(unit_config(), [](Service&) { return 3; }), 3);
+    const auto stop_on_the_loop = [](Service& service) {
+        service.runtime().post([&service] { service.stop(); });
+        return service.run();
+    };
+    run_service(unit_config(), stop_on_the_loop);
+    EXPECT_EQ(systemd.next({}), "");
+}
+
+TEST(Systemd, WatchdogIsFedWhileALaterServiceOfTheProcessStarts) {
+    const NotifySocket systemd;
+    run_first_iterations(Service::start(unit_config()).value());
+    const Service second = Service::start(unit_config()).value();
+    EXPECT_TRUE(systemd.is_fed());
 }
 
 TEST(Systemd, HearsOfNoStartThatFails) {
@@ -33,7 +77,8 @@ TEST(Systemd, HearsOfNoStartThatFails) {
 TEST(Systemd, GetsNoKeepAliveForTheWatchdogOfAnotherProcess) {
     const NotifySocket systemd;
     ::setenv("WATCHDOG_PID", "0", 1);
-    const auto service = Service::start(unit_config());
+    const Service service = Service::start(unit_config()).value();
+    run_first_iterations(service);
     EXPECT_EQ(systemd.next(), "READY=1");
     EXPECT_TRUE(systemd.expires());
 }
@@ -48,11 +93,12 @@ TEST(Systemd, MalformedVariablesAreNamed) {
     }
 }
 
-TEST(Systemd, WatchdogIsFedBeforeTheLoopRunsAndWithoutAClusterButNotWhileALoopIsStuck) {
+TEST(Systemd, WatchdogIsFedWhileNobodyRunsTheLoopAndWithoutAClusterButNotWhileALoopIsStuck) {
     for (const bool on_worker : {false, true}) {
         const NotifySocket systemd;
         std::latch released{1};
         const Service service = Service::start(unit_config({"--workers=1", "--worker-timeout=1s"})).value();
+        run_first_iterations(service);
         EXPECT_EQ(systemd.next(), "READY=1");
         EXPECT_TRUE(systemd.is_fed());
         const std::jthread loop{
@@ -94,6 +140,7 @@ std::vector<std::chrono::microseconds> watchdog_limits_with(std::chrono::seconds
         Config config = unit_config();
         config.exit_deadline = exit_deadline;
         const Service service = Service::start(std::move(config)).value();
+        run_first_iterations(service);
         for (auto message = systemd.next(); !message.empty() && message != "WATCHDOG=1";
              message = systemd.next())
             note(message);

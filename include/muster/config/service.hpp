@@ -115,9 +115,10 @@ public:
     const Config& config() const noexcept;
 
     /// Runs the event loop on this thread until the node has stopped, and returns an ExitCode or
-    /// Config::down_exit_code. Call it once.
-    /// What a handler throws is logged, as with Runtime::start_thread(). Outside run_service(), the workers
-    /// go on until the Service is destroyed, so declare what their coroutines use before the Service.
+    /// Config::down_exit_code. Call it once. systemd gets READY=1 when the loop first runs, here or
+    /// elsewhere. What a handler throws is logged, as with Runtime::start_thread(). Outside run_service(),
+    /// the workers go on until the Service is destroyed, so declare what their coroutines use before the
+    /// Service.
     int run();
     /// Leaves gracefully; run() returns within Config::exit_deadline. Any thread, while the Service
     /// exists; ServiceOptions::stop_token has no such condition.
