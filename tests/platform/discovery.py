@@ -262,6 +262,32 @@ def the_hosts_file_lists_nodes_without_a_name_server(options, folder):
 
 
 @case("dns")
+def the_hosts_file_hides_no_record(options, folder):
+    """Docker writes a container's own host name there, with the address of one family or of both."""
+    addresses = loopback(0, 3)
+    with system_name_server(folder) as server:
+        DnsRegistry(server).publish(*addresses)
+        for entry in addresses[0], "::1":
+            system = with_system_files(folder, "nameserver 127.0.0.1\n", f"{entry} nodes.muster.test\n")
+            with Nodes(options, folder, ["--discovery", "dns:nodes.muster.test"], prefix=system) as nodes:
+                nodes.start(*addresses)
+                nodes.expect_one_cluster()
+
+
+@case("dns")
+def a_dead_first_name_server_costs_less_than_the_timeout_of_the_system(options, folder):
+    (address,) = loopback(0, 1)
+    system = with_system_files(folder, "nameserver 127.0.0.2\nnameserver 127.0.0.1\noptions timeout:30\n")
+    with socket.socket(type=socket.SOCK_DGRAM) as silent, system_name_server(folder) as server:
+        silent.bind(("127.0.0.2", 53))
+        DnsRegistry(server).publish(address)
+        with Nodes(options, folder, ["--discovery", "dns:nodes.muster.test"], expect=1, prefix=system) as nodes:
+            nodes.start(address)
+            nodes.expect_one_cluster()
+            assert "node.discovery.failed" not in nodes.log(address)
+
+
+@case("dns")
 def the_system_resolves_srv_targets_and_one_that_fails_hides_no_other(options, folder):
     """As on Debian, the hosts file gives the machine's own name a loopback address."""
     address, service = "10.99.0.1", "_muster._tcp.muster.test"

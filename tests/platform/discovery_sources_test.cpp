@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // The discovery sources against files and scripted servers. discovery.py runs nodes against real ones.
 #include "../node/lease_support.hpp"
+#include "platform/discovery/dns_search.hpp"
+#include "platform/discovery/merged_lookup.hpp"
 #include "platform/support/blocking_loop.hpp"
 #include "scripted_name_server.hpp"
 #include "scripted_server.hpp"
 #include <fstream>
 #include <gmock/gmock.h>
+#include <latch>
 #include <muster/platform/discovery.hpp>
 #include <sys/stat.h>
 
@@ -224,6 +227,96 @@ TEST_F(DiscoverySource, OnlyAFailureForTheOwnKindOfAddressFailsTheLookup) {
     own_host = "::1";
     EXPECT_THAT(look_up("dns:a.test:9", server).error().message(),
                 HasSubstr("AAAA a.test at " + server.address()));
+}
+
+TEST(SearchList, OrdersItsCandidatesAsResolvConfSays) {
+    using testing::ElementsAre;
+    const auto list = dns::SearchList::parse(
+        "domain old.test\n# search no.test\nsearch a.test.\tb.test\r\noptions edns0 ndots:2\n",
+        "host.c.test");
+    EXPECT_THAT(list.candidates("x.y"), ElementsAre("x.y.a.test", "x.y.b.test", "x.y"));
+    EXPECT_THAT(list.candidates("x.y.z"), ElementsAre("x.y.z", "x.y.z.a.test", "x.y.z.b.test"));
+    EXPECT_THAT(list.candidates("x."), ElementsAre("x"));
+    EXPECT_THAT(list.candidates(std::string(250, 'x')), ElementsAre(std::string(250, 'x')));
+    EXPECT_THAT(dns::SearchList::parse("", "host.c.test").candidates("x"), ElementsAre("x.c.test", "x"));
+    EXPECT_THAT(dns::SearchList::parse("search .", "host.c.test").candidates("x"), ElementsAre("x"));
+}
+
+TEST(SearchList, GoesOnAfterAFailingDomainAndReportsItOnlyIfNoOtherHasTheName) {
+    const ScriptedNameServer server{[](const DnsQuestion& q) {
+        if (q.asks_for("broken")) return q.reply({}, DnsQuestion::server_failure);
+        if (q.asks_for("closed")) return q.reply({}, DnsQuestion::refused);
+        if (q.asks_for("good")) return q.type == DnsQuestion::a ? q.reply({loopback_v4}) : q.reply({});
+        if (q.asks_for("later")) return q.reply({loopback_v6});
+        return q.reply({}, DnsQuestion::no_such_name);
+    }};
+    const auto search = [&](std::vector<std::string> domains) {
+        const std::array types{dns::RecordType::A, dns::RecordType::Aaaa};
+        return dns::search(server.address(), {std::move(domains)}, "nodes", types,
+                           std::chrono::steady_clock::now() + 60s);
+    };
+    const auto found = search({"broken.test", "closed.test", "none.test", "good.test", "later.test"});
+    EXPECT_EQ(found.at(0).value(), (Listed{{"127.0.0.2", 0}}));
+    EXPECT_EQ(found.at(1).value(), Listed{}) << "both kinds of address come from one domain";
+    EXPECT_THAT(search({"none.test", "broken.test"}).at(0).error().message(), HasSubstr("nodes.broken.test"));
+    EXPECT_EQ(search({"none.test"}).at(1).value(), Listed{});
+}
+
+class TwoSources : public DiscoverySource {
+protected:
+    using Function = MergedLookup::Functions::value_type;
+
+    struct Gates {
+        std::atomic<bool> was_called{false};
+        std::latch first{1};
+        std::latch others{1};
+    };
+
+    ~TwoSources() override { gates->others.count_down(); }
+    static Function listing(const Discovery::Nodes& nodes) {
+        return [nodes] { return nodes; };
+    }
+    /// The first call waits for `first`, and each later one for the end of the test.
+    Function held(const Listed& nodes) const {
+        return [shared = gates, nodes] {
+            (shared->was_called.exchange(true) ? shared->others : shared->first).wait();
+            return Discovery::Nodes{nodes};
+        };
+    }
+    Discovery::Nodes merge(const Function& first, const Function& second) {
+        return loop->run(lookup.run({first, second}, "own", loop->runtime().monotonic_now() + timeout));
+    }
+
+    const Function failing = listing(Error{Errc::not_found, "no record", {}});
+    std::shared_ptr<Gates> gates = std::make_shared<Gates>();
+    MergedLookup lookup{loop->runtime(), "the lookup"};
+};
+
+TEST_F(TwoSources, ListWhatEitherFindsAndFailOnlyIfNeitherFindsANode) {
+    EXPECT_EQ(merge(failing, listing(Listed{})).error(), Errc::not_found);
+    const Listed all{{"own", 1}, {"a", 1}, {"b", 1}};
+    Listed found;
+    for (int round = 0; round < 100 && found != all; ++round) // a busy machine may delay either thread
+        found = merge(listing(Listed{all[0], all[1]}), listing(Listed{all[2], all[0]})).value();
+    EXPECT_EQ(found, all);
+}
+
+TEST_F(TwoSources, DoNotWaitForASlowOneAndKeepItsLastAnswerWhileItIsAskedAgain) {
+    const Function quick = listing(Listed{{"a", 1}});
+    const Function slow = held({{"b", 1}});
+    EXPECT_EQ(merge(quick, slow).value(), (Listed{{"a", 1}}));
+    gates->first.count_down();
+    EXPECT_EQ(merge(failing, slow).value(), (Listed{{"b", 1}}));
+    EXPECT_EQ(merge(quick, slow).value(), (Listed{{"a", 1}, {"b", 1}}));
+    timeout = 50ms;
+    EXPECT_FALSE(merge(failing, slow)) << "an earlier answer must not hide an outage";
+}
+
+TEST_F(TwoSources, AskOneThatFindsNothingAgainWhileTheOtherHangs) {
+    const auto calls = std::make_shared<std::atomic<int>>(0);
+    const auto late = [calls] { return Discovery::Nodes{++*calls == 1 ? Listed{} : Listed{{"a", 1}}}; };
+    EXPECT_EQ(merge(held({}), late).value(), (Listed{{"a", 1}}));
+    gates->first.count_down();
 }
 
 TEST_F(DiscoverySource, SrvTargetsAreResolvedUnlessThisNodeAdvertisesAName) {

@@ -20,6 +20,7 @@ struct DnsQuestion {
     static constexpr char srv = 33;
     static constexpr char server_failure = 2;
     static constexpr char no_such_name = 3;
+    static constexpr char refused = 5;
 
     explicit DnsQuestion(const std::string& query)
         : bytes(query.substr(0, query.find('\0', 12) + 5)), type(bytes.at(bytes.size() - 3)) {}

@@ -12,8 +12,8 @@
 namespace muster::platform {
 
 struct DiscoveryOptions {
-    /// dns and srv: name servers as "IP:PORT". Empty: the system resolves, with /etc/hosts and the search
-    /// domains, and a name without records is a failed lookup.
+    /// dns and srv: name servers as "IP:PORT". Empty: those of the system, with its search domains. dns
+    /// then adds the addresses of /etc/hosts, and a name without records is a failed lookup.
     std::vector<std::string> dns_servers{};
     /// kubernetes, and dns without a port: the port of the nodes. 0: the port that this node advertises.
     std::uint16_t port = 0;
