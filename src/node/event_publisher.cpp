@@ -80,9 +80,8 @@ void EventPublisher::deliver_all() {
     deliver();
 }
 
-void EventPublisher::when_up(UpWaiter waiter) {
-    std::erase_if(up_waiters_, [](const UpWaiter& one) { return one.pending->is_over(); });
-    up_waiters_.push_back(std::move(waiter));
+void EventPublisher::when_up(Waiters::Waiter waiter) {
+    up_waiters_.add(std::move(waiter));
     complete_up_waiters();
 }
 
@@ -90,9 +89,8 @@ void EventPublisher::when_up(UpWaiter waiter) {
 void EventPublisher::complete_up_waiters() {
     const auto known = bus_.state();
     const bool is_up = known && known->self_status() == MemberStatus::Up;
-    if (!is_up && !core_.is_stopped()) return;
-    for (UpWaiter& waiter : std::exchange(up_waiters_, {}))
-        waiter(is_up ? result<void>{} : result<void>{listener_.never_up()});
+    if (up_waiters_.empty() || (!is_up && !core_.is_stopped())) return;
+    up_waiters_.complete(is_up ? result<void>{} : result<void>{listener_.never_up()});
 }
 
 } // namespace muster

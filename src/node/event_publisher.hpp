@@ -3,12 +3,12 @@
 /// EventPublisher passes the states and events of the core to the node's event bus, in their order and
 /// outside the core's input. Callers of async_up learn that the node is Up after the subscribers.
 #include "cluster/core/core.hpp"
+#include "common/waiters.hpp"
 #include "net/runtime_gate.hpp"
 #include "net/timer_slot.hpp"
 #include <cstddef>
 #include <deque>
 #include <functional>
-#include <list>
 #include <memory>
 #include <muster/net/task_group.hpp>
 #include <muster/node/completion.hpp>
@@ -21,7 +21,6 @@ namespace muster {
 class EventPublisher final : public std::enable_shared_from_this<EventPublisher> {
 public:
     using State = std::shared_ptr<const MembershipState>;
-    using UpWaiter = detail::Completer<result<void>>;
     struct Listener {
         /// Before and after the subscribers have seen a state.
         std::function<void(const MembershipState&)> before_published;
@@ -50,7 +49,7 @@ public:
     /// After run() has ended.
     void stop() noexcept { timer_.cancel(runtime_); }
 
-    void when_up(UpWaiter waiter);
+    void when_up(Waiters::Waiter waiter);
     /// For a Runtime that is being destroyed.
     void drop_up_waiters() noexcept { up_waiters_.clear(); }
 
@@ -67,8 +66,8 @@ private:
     const Listener listener_;
     ClusterEventBus bus_;
     std::deque<Publication> publications_;
-    std::size_t held_ = 0;           ///< the last so many of them
-    std::list<UpWaiter> up_waiters_; ///< cancelled ones go when another one comes
+    std::size_t held_ = 0; ///< the last so many of them
+    Waiters up_waiters_;
     std::vector<UniqueAddress> suspected_;
     net::Notifier released_;
     net::TimerSlot timer_;

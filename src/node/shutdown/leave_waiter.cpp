@@ -63,7 +63,8 @@ void LeaveWaiter::explain(const detail::LeaveBacklog& backlog, Instant now, Inst
         "node.stop.waiting", {},
         {{"waits_for", std::move(awaited)},
          {"at_most_s", std::to_string(std::chrono::ceil<std::chrono::seconds>(end - now).count())},
-         {"advice", "the node finishes the work that it has accepted; set exit-deadline below the time after "
+         {"advice", "the node finishes the work that it has accepted; end an endless handler with "
+                    "`|| node.async_stopping(use_awaitable)`, and set exit-deadline below the time after "
                     "which the process is killed"}});
 }
 

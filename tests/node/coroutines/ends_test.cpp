@@ -288,6 +288,31 @@ TEST_P(CoroutinesOfAnEndingNode, MayTakeLongAndHaveTheirTimeInTheLog) {
     EXPECT_EQ(outcome, "left");
     EXPECT_EQ(finished_at_end, 1U);
     EXPECT_THAT(log(), testing::ContainsRegex("node.stop.waiting[^\n]*with 1 tell[^\n]*at_most_s=1[01]. "));
+    EXPECT_THAT(log(), testing::ContainsRegex("node.stop.waiting[^\n]*async_stopping"));
+}
+
+TEST_P(CoroutinesOfAnEndingNode, LearnOfTheLeaveAndSoDoNotHoldItUp) {
+    using namespace boost::asio::experimental::awaitable_operators;
+    start();
+    const auto stream = [this](const Delivery& request) -> awaitable<void> {
+        begun.emplace_back(request.text());
+        auto either = turnstile.wait() || node(0).async_stopping(use_awaitable);
+        const auto first = co_await std::move(either);
+        (first.index() == 0 ? finished : cancelled).emplace_back(request.text());
+    };
+    registration = node(0).receive("/store", stream, here({.calls_max = 2})).value();
+    tell(1, {"short", "endless", "second", "begins during the leave"});
+    run_for(20ms);
+    turnstile.release_one();
+    run_for(20ms);
+    EXPECT_EQ(finished, (Texts{"short"}));
+    EXPECT_EQ(cancelled, Texts{});
+
+    begin_leave();
+    run_until_stopped();
+    EXPECT_EQ(outcome, "left");
+    EXPECT_THAT(cancelled, testing::UnorderedElementsAre("endless", "second", "begins during the leave"));
+    EXPECT_THAT(log(), testing::Not(testing::HasSubstr("node.stop.waiting")));
 }
 
 TEST_P(CoroutinesOfAnEndingNode, GetTheTimeOfTheDrainIfTheyBeginAfterTheFlush) {
