@@ -159,12 +159,17 @@ protected:
     class Scope {
     public:
         explicit Scope(LoopContext& loop);
-        ~Scope();
         Scope(const Scope&) = delete;
         Scope& operator=(const Scope&) = delete;
 
     private:
-        LoopContext& loop_;
+        struct Release {
+            void operator()(std::atomic<bool>* running) const noexcept {
+                running->store(false, std::memory_order_release);
+            }
+        };
+        /// Outlives the entry, because Asio may touch the loop's recycled_ when it links or unlinks that.
+        std::unique_ptr<std::atomic<bool>, Release> running_;
         thread_call_stack::context entry_;
     };
 
