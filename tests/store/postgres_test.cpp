@@ -96,6 +96,18 @@ TEST(PostgresEncryption, IsRequiredBeyondLoopback) {
     EXPECT_THAT(load_from(beyond_loopback(front.substr(0, front.find('?')))), Succeeds());
 }
 
+TEST(PostgresEncryption, NamesAFileOfThisMachineThatFailsAndNotTheDatabase) {
+    PostgresSite site;
+    const std::string url = command("tls-front-url");
+    EXPECT_THAT(load_from(url + "&sslmode=verify-full&sslrootcert=/no/such"),
+                FailsWith(Errc::permission_denied, "root certificate file"));
+    EXPECT_THAT(load_from(url + "&service=no-such"), FailsWith(Errc::io, "service"));
+
+    // Root may enter any folder, but cannot use a name that is too long either.
+    const std::string closed = "/" + std::string(300, 'x') + "/.postgresql/postgresql.crt";
+    EXPECT_THAT(load_from(url + "&sslcert=" + closed), FailsWith(Errc::permission_denied, "set HOME"));
+}
+
 TEST(PostgresEncryption, FollowsTheUsersSslmode) {
     PostgresSite site;
     const std::string url = beyond_loopback(site.location());
