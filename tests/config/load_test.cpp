@@ -293,7 +293,8 @@ TEST(Load, WarnsOfUnknownVariablesButNotOfThoseOfKubernetes) {
                             "MUSTER_SERVICE_PORT=1", "MUSTER_SEED_SERVICE_PORT_HTTP=1",
                             "MUSTER_SEED_PORT=udp://10.0.0.1:1", "MUSTER_PORT_2551_TCP=tcp://10.0.0.1:2551",
                             "MUSTER_PORT_2551_TCP_PROTO=tcp", "MUSTER_PORT_2551_TCP_PORT=2551",
-                            "MUSTER_X_PORT_1_SCTP_ADDR=10.0.0.1", "MUSTER_TOKEN=t", "MUSTER_URL=u", "HOME=/"})
+                            "MUSTER_X_PORT_1_SCTP_ADDR=10.0.0.1", "MUSTER_SEED_UDP_PORT_1_TCP_PROTO=tcp",
+                            "MUSTER_TOKEN=t", "MUSTER_URL=u", "HOME=/"})
                     .warnings,
                 IsEmpty());
 }
