@@ -275,6 +275,9 @@ TEST(Load, SkipsTheVariablesOfAServiceThatAreNamedLikeSettings) {
     EXPECT_EQ(client_port, 2551);
     EXPECT_EQ(service_port, 51);
     EXPECT_EQ(feed_port, "tcp://feed:1");
+
+    loaded({}, {"KUBERNETES_PORT_443_TCP=tcp://10.0.0.1:443", "MUSTER_SERVICE_PORT=443"}, program);
+    EXPECT_EQ(service_port, 443) << "another Service has that port";
 }
 
 TEST(Load, SkipsTheVariablesOfDockersLinks) {
