@@ -312,6 +312,14 @@ TEST_F(TwoSources, DoNotWaitForASlowOneAndKeepItsLastAnswerWhileItIsAskedAgain) 
     EXPECT_FALSE(merge(failing, slow)) << "an earlier answer must not hide an outage";
 }
 
+TEST_F(TwoSources, AnswerBeforeTheDeadlineWhileOneHangs) {
+    timeout = 740ms; // less than the wait of an answer with this node alone
+    const Instant deadline = loop->runtime().monotonic_now() + timeout;
+    EXPECT_EQ(merge(held({}), listing(Listed{{"own", 1}})).value(), (Listed{{"own", 1}}));
+    EXPECT_TRUE(loop->runtime().monotonic_now() < deadline) << "the node would discard the answer";
+    gates->first.count_down();
+}
+
 TEST_F(TwoSources, AskOneThatFindsNothingAgainWhileTheOtherHangs) {
     const auto calls = std::make_shared<std::atomic<int>>(0);
     const auto late = [calls] { return Discovery::Nodes{++*calls == 1 ? Listed{} : Listed{{"a", 1}}}; };

@@ -33,7 +33,7 @@ net::Task<Discovery::Nodes> MergedLookup::run(Functions functions, std::string o
             auto polling = poll(sources_[i], functions[i], end);
             const result<void> polled = co_await std::move(polling);
             if (!polled) co_return polled.error();
-            end = std::min(end, patience_ends_at(sources_[i], own_host));
+            end = std::min(end, patience_ends_at(sources_[i], own_host, deadline));
         }
         if (runtime_.monotonic_now() >= end) break;
     }
@@ -59,11 +59,13 @@ net::Task<result<void>> MergedLookup::poll(Source& source, std::function<Discove
     co_return result<void>{};
 }
 
-Instant MergedLookup::patience_ends_at(const Source& source, const std::string& own_host) {
+/// Well before the deadline, because a node discards an answer that comes after it.
+Instant MergedLookup::patience_ends_at(const Source& source, const std::string& own_host, Instant deadline) {
     if (!source.has_ended || !source.has_nodes()) return Instant::max();
     const auto is_own = [&own_host](const DiscoveredNode& node) { return node.host == own_host; };
     const bool is_alone = std::ranges::all_of(**source.last, is_own);
-    return source.ended_at + (is_alone ? source_patience_alone : source_patience);
+    const Duration patience = is_alone ? source_patience_alone : source_patience;
+    return source.ended_at + std::min<Duration>(patience, (deadline - source.ended_at) / 2);
 }
 
 /// Earlier answers only complete a new one. Alone, they would hide an outage.

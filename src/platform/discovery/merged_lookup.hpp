@@ -45,7 +45,7 @@ private:
 
     net::Task<result<void>> poll(Source& source, std::function<Discovery::Nodes()> function,
                                  Instant deadline);
-    static Instant patience_ends_at(const Source& source, const std::string& own_host);
+    static Instant patience_ends_at(const Source& source, const std::string& own_host, Instant deadline);
     Discovery::Nodes merged() const;
 
     net::Runtime& runtime_;
