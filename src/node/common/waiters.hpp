@@ -1,27 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The callers that wait for one event of a node.
+#include "base/sweep_threshold.hpp"
 #include <list>
 #include <muster/node/completion.hpp>
 #include <utility>
 
 namespace muster {
 
-/// A caller that has cancelled stays until the list has doubled, so that add() takes constant time on
-/// average.
+/// A caller that has cancelled stays until the next sweep.
 class Waiters {
 public:
     using Waiter = detail::Completer<result<void>>;
 
     void add(Waiter waiter) {
-        if (waiters_.size() >= sweep_at_) {
-            std::erase_if(waiters_, [](const Waiter& one) { return one.pending->is_over(); });
-            sweep_at_ = 2 * waiters_.size();
-        }
+        sweep_.sweep_if_reached(waiters_, [](const Waiter& one) { return one.pending->is_over(); });
         waiters_.push_back(std::move(waiter));
     }
     void complete(const result<void>& outcome) {
-        sweep_at_ = 0;
         for (Waiter& waiter : std::exchange(waiters_, {})) waiter(outcome);
     }
     /// Each caller fails with closed.
@@ -30,7 +26,7 @@ public:
 
 private:
     std::list<Waiter> waiters_;
-    std::size_t sweep_at_ = 0;
+    SweepThreshold sweep_;
 };
 
 } // namespace muster
