@@ -7,6 +7,7 @@
 #include "scratch_file.hpp"
 #include <array>
 #include <gmock/gmock.h>
+#include <muster/config/values.hpp>
 #include <sstream>
 
 namespace muster::config {
@@ -250,6 +251,44 @@ TEST(Load, TrimsVariablesAndRefusesWhatIsNoHost) {
     EXPECT_THAT(output_of(ExitCode::Usage, {"--seed", "other@a:1"}), HasSubstr("another cluster"));
 }
 
+TEST(Load, SkipsTheVariablesOfAServiceThatAreNamedLikeSettings) {
+    std::uint16_t client_port = 1;
+    std::uint16_t service_port = 1;
+    std::string service_host = "own";
+    std::string feed_port;
+    Program program;
+    program.settings.add("client-port", integer(client_port, 1, 65535), "A port.");
+    program.settings.add("service-port", integer(service_port, 1, 65535), "A port.");
+    program.settings.add("service-host", text(service_host), "A host.");
+    program.settings.add("feed-port", text(feed_port), "A URL.");
+    const std::string link = "MUSTER_PORT_2551_TCP=tcp://10.0.0.1:2551";
+    loaded({},
+           {"MUSTER_CLIENT_PORT=tcp://10.0.0.2:7000", link, "MUSTER_SERVICE_HOST=10.0.0.1",
+            "MUSTER_SERVICE_PORT=2551"},
+           program);
+    EXPECT_EQ(client_port, 1);
+    EXPECT_EQ(service_port, 1);
+    EXPECT_EQ(service_host, "own");
+
+    loaded({}, {link, "MUSTER_CLIENT_PORT=2551", "MUSTER_SERVICE_PORT=51", "MUSTER_FEED_PORT=tcp://feed:1"},
+           program);
+    EXPECT_EQ(client_port, 2551);
+    EXPECT_EQ(service_port, 51);
+    EXPECT_EQ(feed_port, "tcp://feed:1");
+
+    loaded({}, {"KUBERNETES_PORT_443_TCP=tcp://10.0.0.1:443", "MUSTER_SERVICE_PORT=443"}, program);
+    EXPECT_EQ(service_port, 443) << "another Service has that port";
+}
+
+TEST(Load, SkipsTheVariablesOfDockersLinks) {
+    EXPECT_THAT(loaded({}, {"MUSTER_SEED_NAME=/web/muster-seed", "MUSTER_SEED_ENV_MUSTER_DC=east",
+                            "MUSTER_SEED_PORT_1_TCP_START=tcp://10.0.0.1:1",
+                            "MUSTER_SEED_PORT_1_TCP_PORT_END=3", "MUSTER_LEASE_NAME=/web/muster_lease"})
+                    .warnings,
+                IsEmpty());
+    EXPECT_THAT(output_of(ExitCode::Usage, {}, {"MUSTER_SEED_NAME=alpha"}), HasSubstr("MUSTER_SEED?"));
+}
+
 TEST(Load, WarnsOfUnknownVariablesButNotOfThoseOfKubernetes) {
     EXPECT_THAT(loaded({}, {"MUSTER_PORT=2551"}).warnings,
                 ElementsAre("MUSTER_PORT is not a setting and is ignored"));
@@ -257,7 +296,8 @@ TEST(Load, WarnsOfUnknownVariablesButNotOfThoseOfKubernetes) {
                             "MUSTER_SERVICE_PORT=1", "MUSTER_SEED_SERVICE_PORT_HTTP=1",
                             "MUSTER_SEED_PORT=udp://10.0.0.1:1", "MUSTER_PORT_2551_TCP=tcp://10.0.0.1:2551",
                             "MUSTER_PORT_2551_TCP_PROTO=tcp", "MUSTER_PORT_2551_TCP_PORT=2551",
-                            "MUSTER_X_PORT_1_SCTP_ADDR=10.0.0.1", "MUSTER_TOKEN=t", "MUSTER_URL=u", "HOME=/"})
+                            "MUSTER_X_PORT_1_SCTP_ADDR=10.0.0.1", "MUSTER_SEED_UDP_PORT_1_TCP_PROTO=tcp",
+                            "MUSTER_TOKEN=t", "MUSTER_URL=u", "HOME=/"})
                     .warnings,
                 IsEmpty());
 }
@@ -409,6 +449,24 @@ TEST(Load, GivesAProgramItsSettingsAndItsArguments) {
     EXPECT_THAT(config.arguments, ElementsAre("-v", "in", "5", "--own=1", "--seeds", "--dc"));
     EXPECT_THAT(config.warnings, ElementsAre(HasSubstr("did you mean --seed?")));
     EXPECT_THAT(output_of(ExitCode::Usage, {"--cache-bytes=0"}, {}, program), HasSubstr("use 1 or more"));
+}
+
+TEST(Load, LeavesNoBooleanAfterASwitchToTheProgram) {
+    bool is_verbose = false;
+    Program program{.name = "shop", .takes_arguments = true};
+    program.settings.add("verbose", boolean(is_verbose), "Prints more.");
+    for (const char* const word :
+         {"false", "off", "No", "disable", "0", "true", "on", "YES", "enable", "1"}) {
+        const bool is_on = parse_boolean(word).value();
+        is_verbose = !is_on;
+        EXPECT_THAT(loaded({"--verbose", word, "in"}, {}, program).arguments, ElementsAre("in")) << word;
+        EXPECT_EQ(is_verbose, is_on) << word;
+    }
+    for (const char* const word : {"n", "F", "disabled", "none", "\"false\"", ""})
+        EXPECT_THAT(output_of(ExitCode::Usage, {"--insecure", word}, {}, program), HasSubstr("--insecure"))
+            << word;
+    EXPECT_THAT(loaded({"--check-config", "no", "--verbose", "--", "0"}, {}, program).arguments,
+                ElementsAre("0"));
 }
 
 TEST(Load, RefusesAMalformedCommandLine) {
