@@ -131,11 +131,11 @@ bool CatchUp::is_stalled(Instant now) const {
 }
 
 void CatchUp::replay_to(const UniqueAddress& member) {
-    const Directory::Names& topics = directory_.topics_of(member);
-    if (topics.empty()) return;
+    if (directory_.topics_of(member).empty()) return;
     std::vector<KeptMessage> messages;
     for (const KeptMessage& message : kept_)
-        if (topics.contains(message.topic())) messages.push_back(message);
+        if (directory_.is_subscriber(member, message.topic()))
+            messages.emplace_back(message).filters = directory_.filters_of(message.topic());
     publisher_.replay(member, std::move(messages));
 }
 

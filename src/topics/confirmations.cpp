@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "confirmations.hpp"
 
+#include "filters.hpp"
 #include <algorithm>
 #include <utility>
 #include <vector>
@@ -24,7 +25,7 @@ void Confirmations::begin(Call call, std::chrono::milliseconds timeout) {
         check_periodically(calls);
     }
     if (calls->by_id.size() == calls_max)
-        return call.complete(Error{Errc::limit_reached, "topic " + call.request.topic,
+        return call.complete(Error{Errc::limit_reached, subject_of(call.request.topic),
                                    "too many calls of async_subscribed are waiting"});
     const std::uint64_t id = ++last_id_;
     calls->by_id.emplace(id, std::move(call));
@@ -47,7 +48,7 @@ void Confirmations::check(std::uint64_t id, bool is_last_time) {
     if (!unaware) {
         call.complete(found ? result<void>{} : found.error());
     } else if (is_last_time) {
-        call.complete(Error{Errc::timed_out, "topic " + call.request.topic,
+        call.complete(Error{Errc::timed_out, subject_of(call.request.topic),
                             *unaware == services_.snapshot().self()
                                 ? "this node has not joined a cluster"
                                 : unaware->address().to_string() + " has not confirmed the subscription"});

@@ -20,7 +20,7 @@ class Confirmations : public std::enable_shared_from_this<Confirmations> {
 public:
     using Caller = std::shared_ptr<detail::Completable<result<void>>>;
     struct Request {
-        std::string topic;
+        std::string topic;       ///< a pattern (filters.hpp)
         std::uint64_t since = 0; ///< for Directory::is_known_to
         bool skips_unreachable = false;
     };

@@ -23,8 +23,8 @@ void Publisher::publish_committed(const KeptMessage& message, std::span<const Un
         Peer& peer = peer_of(node);
         const std::shared_ptr<WaitingCopies> waiting = peer.waiting.lock();
         const bool is_in_line = peer.is_replaying || (waiting && waiting->contains(message.key));
-        if (!is_in_line && may_publish(peer, message.key)) {
-            charge(peer, message.key, cost);
+        if (!is_in_line && may_publish(peer, message.keys())) {
+            charge(peer, message.keys(), cost);
             schedule_mark(node, peer);
             ready_[loop].push_back({message, node, peer.miss_warning});
             continue;
@@ -32,11 +32,11 @@ void Publisher::publish_committed(const KeptMessage& message, std::span<const Un
         if (!waiting) continue; // the node has ended
 
         const bool has_room = waiting->has_room_for_committed(message.key);
-        note_full(node, message.topic(), !has_room);
+        note_full(node, message.topic(), message.filters, !has_room);
         if (has_room) {
             ++held_;
             waiting->push({.message = message, .loop = loop, .is_committed = true});
-            if (peer.window.room_for(message.key) != Window::Room::Held) peer.waits_for_window = true;
+            if (peer.window.room_for(message.keys()) != Window::Room::Held) peer.waits_for_window = true;
         } else {
             outcomes_.skip(nullptr);
             outcomes_.warn_of_miss(

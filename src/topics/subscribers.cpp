@@ -25,10 +25,11 @@ struct ConsumerUse {
 } // namespace
 
 struct Subscribers::Subscriber final : Registration::Entry {
-    Subscriber(std::weak_ptr<Subscribers> table, std::string name, Recipient recipient)
-        : owner(std::move(table)), topic(std::move(name)), handler(std::move(recipient.handler)),
-          mailbox(std::move(recipient.mailbox)), queue(std::move(recipient.queue)),
-          coroutine(std::move(recipient.coroutine)),
+    Subscriber(std::weak_ptr<Subscribers> table, std::string name, TopicFilter::OnError report,
+               Recipient recipient)
+        : owner(std::move(table)), topic(std::move(name)), on_error(std::move(report)),
+          handler(std::move(recipient.handler)), mailbox(std::move(recipient.mailbox)),
+          queue(std::move(recipient.queue)), coroutine(std::move(recipient.coroutine)),
           consumer(recipient.consumer ? recipient.consumer->shared_from_this() : nullptr),
           consumer_use(std::move(recipient.consumer)) {}
 
@@ -44,6 +45,7 @@ struct Subscribers::Subscriber final : Registration::Entry {
         consumer_use.reset();
     }
     void wait() noexcept override {
+        wait_for_on_error();
         mailbox.end_and_wait();
         if (coroutine) return coroutine->wait();
         if (!handler) return;
@@ -52,11 +54,16 @@ struct Subscribers::Subscriber final : Registration::Entry {
     }
     void keep_until_calls_end(const std::shared_ptr<void>& token) noexcept override {
         if (!coroutine) return wait();
+        wait_for_on_error();
         coroutine->keep_until_calls_end(token);
+    }
+    void wait_for_on_error() const noexcept {
+        if (const auto table = on_error ? owner.lock() : nullptr) table->error_calls_.drain();
     }
 
     const std::weak_ptr<Subscribers> owner;
-    const std::string topic;
+    const std::string topic; ///< a pattern
+    const TopicFilter::OnError on_error;
     const Dispatcher::Handler handler;
     const SinkMailbox mailbox;
     const std::shared_ptr<SubscriptionQueue> queue;
@@ -68,6 +75,21 @@ struct Subscribers::Subscriber final : Registration::Entry {
     net::DroppedSubscriptions::Start start{};
     List::iterator place; ///< under the table's lock
 };
+
+template <class Callback, class Argument>
+void Subscribers::call(const Subscriber& subscriber, const Callback& callback,
+                       const Argument& argument) const {
+    if (has_stopped_ || subscriber.has_ended.load(std::memory_order_acquire)) return;
+    try {
+        net::note_application_call();
+        callback(argument);
+    } catch (...) {
+        services_.count("sharding.topics.subscriber_failed");
+        services_.log(
+            LogLevel::Error, "sharding.subscriber.threw",
+            {{"topic", spelling_of(subscriber.topic)}, {"error", what_of(std::current_exception())}});
+    }
+}
 
 Subscribers::Subscribers(NodeInternals services, std::shared_ptr<Holds> holds, OnChange on_change)
     : services_(std::move(services)), holds_(std::move(holds)), on_change_(std::move(on_change)) {}
@@ -88,15 +110,19 @@ result<std::shared_ptr<Consumer>> Subscribers::make_consumer(Dispatcher& dispatc
     return std::shared_ptr<Consumer>{use, use->consumer.get()};
 }
 
-result<Registration> Subscribers::add(const std::string& topic, Recipient recipient) {
-    const auto subscriber = std::make_shared<Subscriber>(weak_from_this(), topic, std::move(recipient));
+result<Registration> Subscribers::add(const std::string& topic, TopicFilter::OnError on_error,
+                                      Recipient recipient) {
+    const auto subscriber =
+        std::make_shared<Subscriber>(weak_from_this(), topic, std::move(on_error), std::move(recipient));
     services_.with_runtime(
         [&](net::Runtime& runtime) { subscriber->start = net::DroppedSubscriptions::Start::now(runtime); });
     const std::scoped_lock lock{mutex_};
     if (has_stopped_) return topics_stopped();
+    if (filter_error_ && is_filter(topic)) return *filter_error_;
     if (topics_.size() == Topics::subscribed_max && !topics_.contains(topic))
-        return Error{Errc::limit_reached, "topic " + topic,
-                     "a node subscribes to at most " + std::to_string(Topics::subscribed_max) + " topics"};
+        return Error{Errc::limit_reached, subject_of(topic),
+                     "a node subscribes to at most " + std::to_string(Topics::subscribed_max) +
+                         " topics and filters"};
     Topic& entry = topics_[topic];
     subscriber->place = entry.list.insert(entry.list.end(), subscriber);
     entry.audience.reset();
@@ -104,6 +130,7 @@ result<Registration> Subscribers::add(const std::string& topic, Recipient recipi
     if (entry.list.size() == 1) {
         entry.gate = holds_->make_gate();
         entry.gate->add_topic(key_of(topic));
+        filters_.add(topic);
         on_change_(topic, true);
     }
     return Registration{subscriber};
@@ -121,21 +148,38 @@ void Subscribers::remove(const Subscriber& subscriber) {
     if (!found->second.list.empty()) return;
     found->second.gate->remove_topic(key_of(subscriber.topic));
     topics_.erase(found);
+    filters_.remove(subscriber.topic);
     on_change_(subscriber.topic, false);
 }
 
 void Subscribers::warn_if_dropped(const Subscriber& subscriber) {
     if (has_stopped_ || subscriber.was_addressed) return;
     services_.with_runtime([&](net::Runtime& runtime) {
-        dropped_.on_end_without_delivery(subscriber.start, runtime, "topic " + subscriber.topic);
+        dropped_.on_end_without_delivery(subscriber.start, runtime, subject_of(subscriber.topic));
     });
 }
 
-std::shared_ptr<const Subscribers::Audience> Subscribers::audience_of(std::string_view topic) {
-    const std::scoped_lock lock{mutex_};
-    const auto found = topics_.find(topic);
-    if (found == topics_.end()) return nullptr;
-    Topic& entry = found->second;
+void Subscribers::set_filter_error(const std::optional<Error>& error) {
+    std::unique_lock lock{mutex_};
+    const bool was_set = std::exchange(filter_error_, error).has_value();
+    if (was_set || !error) return;
+    Some told = subscribers_in(topics_);
+    lock.unlock();
+    std::erase_if(told, [](const auto& subscriber) { return !is_filter(subscriber->topic); });
+    if (told.empty()) return;
+
+    services_.log(LogLevel::Error, "sharding.topics.filters_ignored",
+                  {{"filter", spelling_of(told.front()->topic)},
+                   {"subscriptions", std::to_string(told.size())},
+                   {"error", error->message()}});
+    const GateGuard guard{error_calls_}; // never closed
+    for (const auto& subscriber : told) {
+        if (subscriber->queue) subscriber->queue->report(*error);
+        if (subscriber->on_error) call(*subscriber, subscriber->on_error, *error);
+    }
+}
+
+const std::shared_ptr<const Subscribers::Audience>& Subscribers::audience_of(Topic& entry) {
     if (entry.audience) return entry.audience;
 
     auto audience = std::make_shared<Audience>();
@@ -152,52 +196,59 @@ std::shared_ptr<const Subscribers::Audience> Subscribers::audience_of(std::strin
         group->gate = subscriber->consumer->gate;
         (subscriber->coroutine ? group->coroutines : group->subscribers).push_back(subscriber);
     }
-    entry.audience = audience;
-    return audience;
+    return entry.audience = std::move(audience);
+}
+
+Subscribers::Audiences Subscribers::audiences_of(std::string_view topic) {
+    Audiences all;
+    const std::scoped_lock lock{mutex_};
+    filters_.visit_entries(topics_, topic, [&all](Topic& entry) { all.push_back(audience_of(entry)); });
+    return all;
 }
 
 void Subscribers::deliver(ReceivedTell tell, std::string_view plain_path) {
-    const auto audience = audience_of(plain_path.substr(plain_front.size()));
-    if (!audience) return services_.count("sharding.topics.dropped.unsubscribed");
+    const Audiences audiences = audiences_of(plain_path.substr(plain_front.size()));
+    if (audiences.empty()) return services_.count("sharding.topics.dropped.unsubscribed");
     tell.target_path = plain_path;
     tell.target_tag = nullptr;
 
-    for (const auto& [id, group] : audience->consumers) {
-        tell.gate = &group->gate;
-        group->consumer->mailbox.put(services_.delivery(tell, plain_path));
+    for (auto at = audiences.begin(); at != audiences.end(); ++at) {
+        const Audience& audience = **at;
+        for (const auto& entry : audience.consumers) {
+            const auto has_queued_it = [&](const auto& earlier) {
+                return earlier->consumers.contains(entry.first);
+            };
+            if (std::any_of(audiences.begin(), at, has_queued_it)) continue;
+            tell.gate = &entry.second->gate;
+            entry.second->consumer->mailbox.put(services_.delivery(tell, plain_path));
+        }
+        tell.gate = &audience.gate;
+        const Delivery message = services_.delivery(tell, plain_path);
+        for (const auto& subscriber : audience.with_mailbox)
+            if (!subscriber->has_ended.load(std::memory_order_acquire)) subscriber->mailbox.put(message);
+        if (!audience.on_loop.empty()) call_handlers(audience.on_loop, calls_, message);
     }
-    tell.gate = &audience->gate;
-    const Delivery message = services_.delivery(tell, plain_path);
-    for (const auto& subscriber : audience->with_mailbox)
-        if (!subscriber->has_ended.load(std::memory_order_acquire)) subscriber->mailbox.put(message);
-    if (!audience->on_loop.empty()) call_handlers(audience->on_loop, calls_, message);
 }
 
 void Subscribers::on_consumed(std::uint64_t consumer, const Delivery& message) {
-    auto audience = audience_of(message.path().substr(plain_front.size()));
-    if (!audience || !audience->consumers.contains(consumer))
-        return services_.count("sharding.topics.dropped.unsubscribed");
-    const auto group = audience->consumers.at(consumer);
-    audience.reset(); // a call that blocks must not keep the ended subscribers of other mailboxes
-    call_handlers(group->subscribers, group->consumer->calls, message);
+    // Not the audiences: a call that blocks must not keep the ended subscribers of other mailboxes.
+    boost::container::small_vector<std::shared_ptr<const Audience::OfConsumer>, 4> groups;
+    for (const auto& audience : audiences_of(Topics::topic_of(message)))
+        if (const auto found = audience->consumers.find(consumer); found != audience->consumers.end())
+            groups.push_back(found->second);
+    if (groups.empty()) return services_.count("sharding.topics.dropped.unsubscribed");
+
+    for (const auto& group : groups) call_handlers(group->subscribers, group->consumer->calls, message);
     // Last, because no plain handler may run while a call is open.
-    for (const auto& subscriber : group->coroutines)
-        if (!subscriber->has_ended.load(std::memory_order_acquire)) subscriber->coroutine->open_call(message);
+    for (const auto& group : groups)
+        for (const auto& subscriber : group->coroutines)
+            if (!subscriber->has_ended.load(std::memory_order_acquire))
+                subscriber->coroutine->open_call(message);
 }
 
 void Subscribers::call_handlers(const Some& subscribers, CallGate& calls, const Delivery& message) const {
     const GateGuard guard{calls}; // never closed
-    for (const auto& subscriber : subscribers) {
-        if (has_stopped_ || subscriber->has_ended.load(std::memory_order_acquire)) continue;
-        try {
-            net::note_application_call();
-            subscriber->handler(message);
-        } catch (...) {
-            services_.count("sharding.topics.subscriber_failed");
-            services_.log(LogLevel::Error, "sharding.subscriber.threw",
-                          {{"topic", subscriber->topic}, {"error", what_of(std::current_exception())}});
-        }
-    }
+    for (const auto& subscriber : subscribers) call(*subscriber, subscriber->handler, message);
 }
 
 Subscribers::Some Subscribers::subscribers_in(const TopicMap<Topic>& topics) {
@@ -228,6 +279,7 @@ void Subscribers::stop() noexcept {
         const std::scoped_lock lock{mutex_};
         has_stopped_ = true;
         ended.swap(topics_);
+        filters_ = {};
     }
     for (const auto& subscriber : subscribers_in(ended)) {
         subscriber->mailbox.end();

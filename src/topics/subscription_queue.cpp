@@ -45,6 +45,13 @@ std::optional<detail::Backlog> SubscriptionQueue::sample_backlog() {
                            std::exchange(overflow_, 0)};
 }
 
+void SubscriptionQueue::report(Error error) {
+    std::unique_lock lock{mutex_};
+    reported_ = std::move(error);
+    if (waiting_.reader) pace_.on_message(now(), waiting_.reader->is_over());
+    wake(lock);
+}
+
 void SubscriptionQueue::close() noexcept {
     std::unique_lock lock{mutex_};
     is_closed_ = true;
@@ -65,7 +72,7 @@ void SubscriptionQueue::wait(Timeout timeout, Reader reader) {
     finished_ = popped_;
     pace_.on_read(began);
     if (!messages_.empty()) pace_.on_message(began, /*is_read_over=*/false);
-    if (is_closed_ || !messages_.empty()) return wake(lock);
+    if (is_closed_ || reported_ || !messages_.empty()) return wake(lock);
     if (!timeout) return;
     waiting_.timer = services_.call_after(*timeout, [weak = std::weak_ptr{reader}, subject = subject_] {
         if (const auto late = weak.lock())
@@ -77,6 +84,7 @@ result<Slice> SubscriptionQueue::take() {
     std::unique_lock lock{mutex_};
     MUSTER_ENSURE(!waiting_.reader || (messages_.empty() && !is_closed_),
                   "a message or the end wakes the reader");
+    if (reported_) return *std::exchange(reported_, std::nullopt);
     if (const std::uint64_t missed = std::exchange(missed_, 0); missed != 0) {
         lock.unlock();
         return report_gap(missed);

@@ -3,8 +3,8 @@
 /// The queue of a TopicSubscription.
 ///
 /// The node's loop puts messages, and one *reader* on any thread waits for them and takes them. A reader
-/// waits only while the queue is empty and open. *Missed* messages were dropped for lack of room, and the
-/// next take() reports them.
+/// waits only while the queue is empty and open, and has no error to report. *Missed* messages were dropped
+/// for lack of room, and the next take() reports them.
 #include "base/backlog.hpp"
 #include "base/once_a_minute.hpp"
 #include "node/node_internals.hpp"
@@ -27,6 +27,8 @@ public:
                       std::shared_ptr<OnceAMinute> gap_warning);
 
     void put(std::span<const std::byte> payload);
+    /// The next take() returns `error`, ahead of the waiting messages.
+    void report(Error error);
     /// The waiting messages can still be taken.
     void close() noexcept;
 
@@ -75,6 +77,7 @@ private:
     std::size_t bytes_ = 0;
     std::uint64_t missed_ = 0;   ///< dropped since the last take()
     std::uint64_t overflow_ = 0; ///< dropped since the last sample_backlog()
+    std::optional<Error> reported_;
     bool has_probe_ = false;
     bool is_closed_ = false;
     Waiting waiting_;

@@ -39,6 +39,9 @@ constexpr LogRow topics_log_codes[] = {
      "warning",
      "`publish` has skipped so many subscribing `nodes` of `topic`, or `node` misses a publication of an "
      "entity; each at most once a minute"},
+    {{"sharding.topics.filters_ignored"},
+     "error",
+     "a member runs 0.15.0, so its publications miss so many `subscriptions`, such as that of `filter`"},
     {{"sharding.topics.leave_incomplete"},
      "error",
      "a leave has given up unsent publications, or messages that a reader was working off"},

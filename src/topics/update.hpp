@@ -11,9 +11,11 @@ namespace muster::topics {
 
 /// One Topics object of a node. A later one has a higher number; None is an unknown one.
 enum class Instance : std::uint64_t { None = 0 };
+/// Set in the number of an Instance that publishes to filters. Those of 0.15.0 lack it.
+inline constexpr std::uint64_t serves_filters_bit = std::uint64_t{1} << 63U;
 
 struct Change {
-    std::string topic; ///< 1 to 255 bytes
+    std::string topic; ///< a pattern (filters.hpp) of 1 to 255 bytes
     bool is_subscribed = false;
     bool operator==(const Change&) const = default;
 };

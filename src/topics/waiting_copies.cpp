@@ -17,11 +17,12 @@ std::size_t KeptMessage::bytes_of(std::string_view topic, const Tell& message) n
     return kept_overhead_bytes + topic.size() + content_bytes(message) - message.target_path.size();
 }
 
-KeptMessage KeptMessage::of(std::string_view topic, const Tell& message) {
+KeptMessage KeptMessage::of(std::string_view topic, const Tell& message, FilterKeys filters) {
     Tell named = message;
     named.target_path = topic;
     const KeptTell borrowed{named};
-    return {std::make_shared<const KeptTell>(borrowed), key_of(topic), bytes_of(topic, message)};
+    return {std::make_shared<const KeptTell>(borrowed), key_of(topic), bytes_of(topic, message),
+            std::move(filters)};
 }
 
 bool WaitingCopies::has_room(TopicKey topic, bool is_held) const noexcept {

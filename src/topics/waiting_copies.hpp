@@ -13,14 +13,16 @@ namespace muster::topics {
 
 /// A message that has memory of its own, so that it can wait.
 struct KeptMessage {
-    static KeptMessage of(std::string_view topic, const Tell& message);
+    static KeptMessage of(std::string_view topic, const Tell& message, FilterKeys filters = {});
     /// What of() would count.
     static std::size_t bytes_of(std::string_view topic, const Tell& message) noexcept;
     std::string_view topic() const noexcept { return tell->view().target_path; }
+    FlowKeys keys() const noexcept { return {key, filters}; }
 
     std::shared_ptr<const KeptTell> tell;
     TopicKey key{};
     std::size_t bytes = 0; ///< with its bookkeeping, which also limits the number of messages
+    FilterKeys filters{};
 };
 
 struct Copy {

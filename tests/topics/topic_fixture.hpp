@@ -34,7 +34,7 @@ protected:
     static auto record(const Outcome& outcome) {
         return [outcome](result<void> done) { *outcome = std::move(done); };
     }
-    Outcome subscribed(std::size_t node, std::string_view topic, std::chrono::milliseconds timeout = 5s) {
+    Outcome subscribed(std::size_t node, TopicOrFilter topic, std::chrono::milliseconds timeout = 5s) {
         Outcome outcome = std::make_shared<Outcome::element_type>();
         topics[node]->async_subscribed(topic, timeout, record(outcome));
         return outcome;
