@@ -183,6 +183,7 @@ struct Scenario {
     struct TopicTraffic {
         std::size_t hung_topics = 1000; ///< 1 to 16 000
         bool shares_mailbox = false;    ///< the hung subscriptions have one mailbox, not one each
+        bool uses_filters = false;      ///< each subscription is a filter for several topics
         bool operator==(const TopicTraffic&) const = default;
     };
 

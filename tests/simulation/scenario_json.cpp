@@ -109,6 +109,7 @@ json::object to_object(const Scenario& s) {
     if (s.topics)
         o["topics"] = json::object{{"hung_topics", s.topics->hung_topics},
                                    {"shares_mailbox", s.topics->shares_mailbox}};
+    if (s.topics && s.topics->uses_filters) o["topics"].as_object()["uses_filters"] = true;
     if (s.manual_bootstrap) o["manual_bootstrap"] = true;
     if (s.orchestrated) o["orchestrated"] = true;
     if (s.bank)
@@ -323,6 +324,7 @@ Scenario::TopicTraffic topic_traffic_from(const json::value& value) {
     Fields fields(value, "topics");
     fields.integer("hung_topics", traffic.hung_topics);
     fields.boolean("shares_mailbox", traffic.shares_mailbox);
+    fields.boolean("uses_filters", traffic.uses_filters);
     fields.done();
     return traffic;
 }

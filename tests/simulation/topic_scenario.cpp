@@ -43,6 +43,7 @@ void draw_topic_traffic(Scenario& s) {
         if (random.chance(1, 2))
             s.faults.push_back({1ms * random.between(42'000, 50'000), Fault::Kind::Leave, {node}, {}, 1s, 0});
     }
+    traffic.uses_filters = random.chance(1, 2);
 }
 
 } // namespace muster::sim

@@ -13,15 +13,13 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// It sorts behind the hung topics, so a joiner learns of it last.
-constexpr std::string_view healthy_topic = "orders";
+/// By subscribing node. Neither matches a hung topic.
+constexpr std::array<std::string_view, topic_subscribing_nodes> healthy_filters{"orders/#", "+/+"};
 constexpr Duration healthy_topic_interval = 40ms;
 /// 64 MiB in 20 s, which is more than the windows of held topics take.
 constexpr std::size_t topic_flood_messages = 4096;
 constexpr std::size_t topic_flood_message_bytes = std::size_t{16} << 10U;
 constexpr Duration topic_flood_interval = 5ms;
-
-std::string hung_topic(std::size_t number) { return fmt::format("bars/{}", number); }
 
 constexpr std::size_t hung_topics_max = 16'000;
 
@@ -61,6 +59,17 @@ std::shared_ptr<void> TopicWorkload::start(std::size_t node) {
     return program;
 }
 
+/// It sorts behind the hung topics, so a joiner learns of it last.
+std::string TopicWorkload::healthy_topic(std::size_t process) const {
+    return traffic_.uses_filters ? fmt::format("orders/{}", process) : "orders";
+}
+
+/// With filters each message has a new topic, so only the limit of its filter can stop the flood.
+std::string TopicWorkload::hung_topic(std::size_t sent) const {
+    const std::size_t number = sent % traffic_.hung_topics;
+    return traffic_.uses_filters ? fmt::format("bars/{}/{}", number, sent) : fmt::format("bars/{}", number);
+}
+
 void TopicWorkload::subscribe(std::size_t node, Program& program) {
     if (node == 0) {
         const MailboxOptions options{
@@ -68,14 +77,20 @@ void TopicWorkload::subscribe(std::size_t node, Program& program) {
         const Topics::SharedMailbox shared = program.topics.make_mailbox("bars", options).value();
         const auto never = [](const Delivery&) {};
         for (std::size_t i = 0; i < traffic_.hung_topics; ++i) {
-            auto made = traffic_.shares_mailbox ? shared.subscribe(hung_topic(i), never)
-                                                : program.topics.subscribe(hung_topic(i), never, options);
+            const TopicFilter filter{fmt::format("bars/{}/+", i)};
+            const std::string name = hung_topic(i);
+            const auto hung = traffic_.uses_filters ? TopicOrFilter{filter} : TopicOrFilter{name};
+            auto made = traffic_.shares_mailbox ? shared.subscribe(hung, never)
+                                                : program.topics.subscribe(hung, never, options);
             program.subscriptions.push_back(std::move(made).value());
         }
     }
     const auto hear = [this, node](const Delivery& message) { check(node, message); };
-    program.subscriptions.push_back(program.topics.subscribe(healthy_topic, hear).value());
-    program.topics.async_subscribed(healthy_topic, 1min, [this](const result<void>& known) {
+    const TopicFilter filter{healthy_filters.at(node)};
+    const std::string name = healthy_topic(0);
+    const auto healthy = traffic_.uses_filters ? TopicOrFilter{filter} : TopicOrFilter{name};
+    program.subscriptions.push_back(program.topics.subscribe(healthy, hear).value());
+    program.topics.async_subscribed(healthy, 1min, [this](const result<void>& known) {
         if (known) ++confirmed_;
     });
 }
@@ -87,10 +102,11 @@ void TopicWorkload::publish(std::size_t process) {
     World::Node& node = world_[self.node];
     if (node.snapshot().shutdown_reason) return;
 
-    if (program->topics.subscribing_nodes(healthy_topic) == topic_subscribing_nodes) self.may_publish = true;
+    const std::string topic = healthy_topic(process);
+    if (program->topics.subscribing_nodes(topic) == topic_subscribing_nodes) self.may_publish = true;
     if (self.may_publish && !node.is_frozen()) {
         const std::string payload = fmt::format("{} {}", process, ++self.published);
-        if (program->topics.publish(healthy_topic, text(payload)).value().dropped != 0)
+        if (program->topics.publish(topic, text(payload)).value().dropped != 0)
             fail(fmt::format("node {} dropped its publication {}", self.node, self.published));
     }
     world_.after(healthy_topic_interval, [this, process] { publish(process); });
@@ -101,7 +117,7 @@ void TopicWorkload::flood(const std::weak_ptr<Program>& flooder, std::size_t sen
     if (!program || sent == topic_flood_messages || world_.elapsed() >= traffic_end_) return;
     if (!world_[1].is_frozen()) {
         const std::string payload(topic_flood_message_bytes, 'x');
-        program->topics.publish(hung_topic(sent++ % traffic_.hung_topics), text(payload)).value();
+        program->topics.publish(hung_topic(sent++), text(payload)).value();
     }
     world_.after(topic_flood_interval, [this, flooder, sent] { flood(flooder, sent); });
 }
@@ -113,6 +129,8 @@ void TopicWorkload::check(std::size_t node, const Delivery& message) {
     std::uint64_t number = 0;
     std::from_chars(std::from_chars(std::to_address(said.begin()), end, process).ptr + 1, end, number);
 
+    if (Topics::topic_of(message) != healthy_topic(process))
+        return fail(fmt::format("node {} got a publication of {}", node, Topics::topic_of(message)));
     Process& publisher = processes_.at(process);
     std::uint64_t& heard = publisher.heard.at(node);
     if (number != heard + 1)

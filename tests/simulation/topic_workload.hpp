@@ -33,6 +33,9 @@ private:
         std::array<std::uint64_t, topic_subscribing_nodes> heard{}; ///< by each subscribing node
     };
 
+    std::string healthy_topic(std::size_t process) const;
+    /// Of the flood's message with this number.
+    std::string hung_topic(std::size_t sent) const;
     void subscribe(std::size_t node, Program& program);
     void publish(std::size_t process);
     void flood(const std::weak_ptr<Program>& flooder, std::size_t sent);
