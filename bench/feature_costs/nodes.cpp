@@ -2,6 +2,7 @@
 /// The rows of routing by key, watches, observers and topics.
 #include "large_view.hpp"
 #include "rows.hpp"
+#include <array>
 #include <muster/sharding/topics.hpp>
 
 namespace muster::bench {
@@ -48,7 +49,26 @@ double session_observer(std::size_t count) {
                                 [&] { return cluster.node().on_session_ended([](const SessionEnd&) {}); });
 }
 
-double publication(std::size_t topics) {
+/// Filters that match no topic of publication(), although two in three begin as those do.
+std::vector<Registration> other_filters(Cluster& cluster, Topics& subscriber, std::size_t count) {
+    std::vector<Registration> subscriptions;
+    std::size_t confirmed = 0;
+    for (std::size_t n = 0; n < count; ++n) {
+        const std::array texts{"users/" + key_of(n) + "/+/alarms", "+/+/" + key_of(n) + "/#",
+                               key_of(n) + "/#"};
+        const TopicFilter filter{texts[n % texts.size()]};
+        subscriptions.push_back(
+            subscriber.subscribe(filter, [](const Delivery&) { require(false); }).value());
+        subscriber.async_subscribed(filter, 1min, [&](const result<void>& known) {
+            require(known.has_value());
+            ++confirmed;
+        });
+    }
+    cluster.await([&] { return confirmed == count; });
+    return subscriptions;
+}
+
+double publication(std::size_t topics, std::size_t filters) {
     Cluster cluster{2};
     const Topics publisher = Topics::start(cluster.node(0)).value();
     Topics subscriber = Topics::start(cluster.node(1)).value();
@@ -56,10 +76,13 @@ double publication(std::size_t topics) {
     std::vector<std::string> names;
     std::vector<Registration> subscriptions;
     for (std::size_t n = 0; n < topics; ++n)
-        subscriptions.push_back(
-            subscriber.subscribe(names.emplace_back(key_of(n)), [&](const Delivery&) { ++handled; }).value());
+        subscriptions.push_back(subscriber
+                                    .subscribe(names.emplace_back("users/" + key_of(n) + "/news"),
+                                               [&](const Delivery&) { ++handled; })
+                                    .value());
     for (const std::string& name : names)
         cluster.await([&] { return publisher.subscribing_nodes(name) == 1; });
+    const std::vector<Registration> others = other_filters(cluster, subscriber, filters);
 
     const std::string text(64, 'x');
     const Tell message{.manifest = "m", .payload = payload_of(text)};
@@ -78,7 +101,10 @@ void add_node_rows() {
     add_rows("node/watch_node/by_watches", {500, 20'000}, watch_of_unreachable_node);
     add_rows("node/on_metadata/by_observers", {500, 5000}, metadata_observer);
     add_rows("node/on_session_ended/by_observers", {500, 5000}, session_observer);
-    add_rows("node/publish/by_topics", {1, 10'000}, publication);
+    add_rows("node/publish/by_topics", {1, 10'000},
+             [](std::size_t topics) { return publication(topics, 0); });
+    add_rows("node/publish/by_other_filters", {0, 10'000},
+             [](std::size_t filters) { return publication(1, filters); });
 }
 
 } // namespace muster::bench
