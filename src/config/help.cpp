@@ -17,6 +17,20 @@ constexpr std::string_view config_help = "Reads settings from a TOML file. MUSTE
 constexpr std::string_view forms_help =
     "Each flag is also an environment variable (MUSTER_STABLE_AFTER) and a TOML key (stable-after), in this "
     "order of precedence. Write durations as 500ms, 1.5s or 1m30s, and sizes as 4096, 64KiB or 16MB.";
+constexpr std::string_view first_choices = R"(
+## What a deployment has to choose
+
+- `cluster`: a name that never changes.
+- `listen`, and behind NAT also `advertise`: the address of this node.
+- `seed` or `discovery`: how the nodes find each other.
+- `bootstrap-expect` or `no-bootstrap`: when the nodes may form a cluster.
+- `tls-secret`, or `tls-ca` with `tls-cert` and `tls-key`: who may join.
+- `state-directory`: a folder with which a majority returns from an outage by itself.
+- `entity-store`: the database, if the program stores entities.
+
+In production, also set `workers`, `management-probe-listen` and `management-writes` with its token.
+The defaults of all other settings suit nearly everyone.
+)";
 
 struct BuiltInFlag {
     std::string_view name;
@@ -189,6 +203,7 @@ std::string settings_page(const Program& program, const Settings& settings) {
     if (!own.empty())
         page += fmt::format("Only {} has {}. Every program that uses `config::Service` accepts the others.\n",
                             program.name, own);
+    page += first_choices;
 
     for (const std::string& group : groups_of(settings)) {
         page +=

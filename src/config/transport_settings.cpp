@@ -143,7 +143,8 @@ void add_limits(Settings& s, Config& config) {
     s.add("unauthenticated-bytes-max", size(t.unauthenticated_bytes_max, 4096),
           "Maximum bytes accepted before a handshake ends.");
     s.add("retained-bytes-max", size(t.retained_bytes_max),
-          "Maximum receive buffer memory that handlers may keep.");
+          "Receive buffers that kept payloads may occupy; beyond it, payloads are copied. "
+          "Senders wait when muster's own queues hold as much again in copies.");
     s.add("interned-bytes-max", size(t.interned_bytes_max), "Maximum memory for paths that peers intern.");
     s.add("resolve-queue-max", integer(config.runtime.resolve_queue_max),
           "Maximum host names waiting for DNS.");
