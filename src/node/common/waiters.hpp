@@ -1,23 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The callers that wait for one event of a node.
-#include "base/sweep_threshold.hpp"
 #include <list>
 #include <muster/node/completion.hpp>
 #include <utility>
 
 namespace muster {
 
-/// A caller that has cancelled stays until the next sweep.
+/// A caller that has cancelled stays until the list has doubled, so that add() takes constant time on
+/// average. Unlike with SweepThreshold a short list is swept too: it holds memory of the callers' allocators.
 class Waiters {
 public:
     using Waiter = detail::Completer<result<void>>;
 
     void add(Waiter waiter) {
-        sweep_.sweep_if_reached(waiters_, [](const Waiter& one) { return one.pending->is_over(); });
+        if (waiters_.size() >= sweep_at_) {
+            std::erase_if(waiters_, [](const Waiter& one) { return one.pending->is_over(); });
+            sweep_at_ = 2 * waiters_.size();
+        }
         waiters_.push_back(std::move(waiter));
     }
     void complete(const result<void>& outcome) {
+        sweep_at_ = 0;
         for (Waiter& waiter : std::exchange(waiters_, {})) waiter(outcome);
     }
     /// Each caller fails with closed.
@@ -26,7 +30,7 @@ public:
 
 private:
     std::list<Waiter> waiters_;
-    SweepThreshold sweep_;
+    std::size_t sweep_at_ = 0;
 };
 
 } // namespace muster
