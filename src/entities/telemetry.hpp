@@ -116,6 +116,7 @@ constexpr MetricRow entities_metrics[] = {
     {{"sharding.tells.rerun"},
      Kind::Counter,
      "tells that moved with a commit which proved to be absent, and so run again"},
+    {{"sharding.asks.retried"}, Kind::Counter, "asks with an idempotency key that this node has sent again"},
     {{"sharding.asks.repeated"}, Kind::Counter, "asks answered by their idempotency key"},
     {{"sharding.asks.reply_incompatible"},
      Kind::Counter,

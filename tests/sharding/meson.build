@@ -30,7 +30,7 @@ test('durable', executable('muster-durable-tests',
           'actors/queue/stored_row_test.cpp', 'actors/queue/retries_test.cpp', 'actors/queue/sends_test.cpp',
           'actors/queue/fatal_keys_test.cpp', 'actors/queue/ticks_test.cpp', 'actors/queue/blocked_loop_test.cpp',
           'actors/queue/pruning_test.cpp', 'actors/queue/sweeping_test.cpp', 'actors/queue/store_alarms_test.cpp',
-          'actors/queue/outages_test.cpp', 'actors/queue/steady_sends_test.cpp',
+          'actors/queue/outages_test.cpp', 'actors/queue/failovers_test.cpp', 'actors/queue/steady_sends_test.cpp',
           'actors/queue/bank_scenario_test.cpp'),
     kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, simulation, gtest]),
   protocol: 'gtest', suite: 'sharding', priority: 10)

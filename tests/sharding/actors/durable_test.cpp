@@ -542,7 +542,8 @@ TEST_F(DurableNodes, ARepeatedAskGetsItsReplyWithoutATurnForAnHour) {
         if (commits > 2) return Store::Fault::None;
         return commits == 1 ? Store::Fault::TimedOut : Store::Fault::DiskFull;
     };
-    EXPECT_FALSE(write("a", "1", "first"));
+    EXPECT_EQ(write("a", "1", "first").value(), "1");
+    EXPECT_EQ(total("sharding.asks.retried"), 1);
     EXPECT_EQ(write("a", "2", "second").value(), "12");
     run_for(59min);
     EXPECT_EQ(write("a", "1", "first").value(), "1");

@@ -168,7 +168,10 @@ void PendingWork::drop_after_failed_start(const Error& why, TellsWait wait) {
             failing_since_ = since;
             return false;
         }
-        host_.context().drop(key_.key(), letter, why);
+        if (!is_tell && wait == TellsWait::ForAWhile) // the entity itself has failed
+            host_.context().responder(letter.asker).fail(for_asker(why));
+        else
+            host_.context().drop(key_.key(), letter, why);
         return true;
     });
 }

@@ -66,11 +66,13 @@ public:
     std::optional<Inheritance> inheritance;
     std::optional<Borrow> borrow; ///< the entity is on another host
     bool is_relaying = false;     ///< for `borrow`
-    std::uint64_t loan = 0;       ///< the number under which this host holds the key
-    Alarm alarm;                  ///< drives the key
-    Instant not_before{};         ///< of the next activation, relay or admission
-    unsigned attempts = 0;        ///< of those
-    bool is_prolonged = false;    ///< the exclusive turn began although the entity is to end
+    std::vector<ReturnAddress>
+        relayed_askers;        ///< of the newest asks with idempotency keys that its holder has taken
+    std::uint64_t loan = 0;    ///< the number under which this host holds the key
+    Alarm alarm;               ///< drives the key
+    Instant not_before{};      ///< of the next activation, relay or admission
+    unsigned attempts = 0;     ///< of those
+    bool is_prolonged = false; ///< the exclusive turn began although the entity is to end
 
 private:
     struct RefusedTell {

@@ -3,6 +3,7 @@
 
 #include "base/what_of.hpp"
 #include "entities/shards/activity/operator_text.hpp"
+#include "entities/shards/group/interruption.hpp"
 #include "entities/shards/group/message_subject.hpp"
 #include "wire/service_path.hpp"
 #include <muster/net/runtime.hpp>
@@ -113,7 +114,7 @@ void ActorContext::drop(std::string_view key, const EntityLetter& letter, const 
         return report_uncommitted_tells(key, count, why);
     if (letter.is_tell()) note_lost_tell(why);
     if (letter.asker.empty()) return report(Trouble::Dropped, key, letter.manifest, why);
-    responder(letter.asker).fail(for_asker(why));
+    responder(letter.asker).fail(interruption_by(why));
 }
 
 void ActorContext::refuse(Responder asker, const char* why) const {
@@ -206,8 +207,11 @@ Error for_asker(const Error& error) {
     // A turn passes on the refusal of its own ask, but has run itself.
     if (error == Errc::overloaded)
         return {Errc::limit_reached, {}, "its turn has failed: " + error.message()};
-    if (error == Errc::application || (error.subject.empty() && !error.cause)) return error;
+    if (error == Errc::application || (error.subject.empty() && !error.cause && !is_interrupted(error)))
+        return error;
     return {error.code, {}, error.message()};
 }
+
+Error interruption_by(const Error& error) { return as_interrupted(for_asker(error)); }
 
 } // namespace muster::sharding

@@ -78,7 +78,7 @@ struct ActorContext {
     void report(Trouble trouble, std::string_view key, std::string_view during, const Error& cause) const;
     /// Empty for a tell.
     Responder responder(const ReturnAddress& asker) const;
-    /// Counts a letter that will not be handled, and fails its ask.
+    /// Counts a letter that will not be handled, and interrupts its ask.
     void drop(std::string_view key, const EntityLetter& letter, const Error& why) const;
     /// Counts an ask that does not run because of overload, and fails it.
     void refuse(Responder asker, const char* why) const;
@@ -143,5 +143,7 @@ std::string control_path_of(std::string_view type);
 Error error_of_thrown(const std::exception_ptr& thrown);
 /// An asker gets only the code and the advice, so this moves the rest into the advice.
 Error for_asker(const Error& error);
+/// The same for an error that no code of the application has caused. The asker may retry after a failover.
+Error interruption_by(const Error& error);
 
 } // namespace muster::sharding

@@ -2,6 +2,7 @@
 #include "borrower.hpp"
 
 #include "census.hpp"
+#include "entities/runtime/turns/call_chain.hpp"
 
 namespace muster::sharding {
 namespace {
@@ -12,6 +13,8 @@ constexpr std::chrono::seconds relay_timeout{2};
 constexpr std::chrono::milliseconds relay_retry_after{100};
 /// Without letters, an empty Relay checks this often that the holder still has the key.
 constexpr std::chrono::seconds holder_check_interval{1};
+/// At this number the older half is forgotten. The holder has answered those, unless its key is very busy.
+constexpr std::size_t relayed_askers_max = 16'384;
 
 } // namespace
 
@@ -101,8 +104,14 @@ void Borrower::on_relay_reply(const Handle& handle, const result<Answer>& answer
 void Borrower::confirm(PendingWork& pending, Borrow& borrow, const RelayMark& taken) {
     if (taken.era != borrow.confirmed.era) return;
     for (; borrow.confirmed.count < taken.count && borrow.unconfirmed > 0 && !pending.backlog.empty();
-         ++borrow.confirmed.count, --borrow.unconfirmed)
-        pending.backlog.take(*pending.backlog.first());
+         ++borrow.confirmed.count, --borrow.unconfirmed) {
+        EntityLetter letter = pending.backlog.take(*pending.backlog.first());
+        if (std::string_view chain = letter.chain; take_idempotency_key(chain).empty()) continue;
+        std::vector<ReturnAddress>& askers = pending.relayed_askers;
+        if (askers.size() == relayed_askers_max)
+            askers.erase(askers.begin(), askers.begin() + relayed_askers_max / 2);
+        askers.push_back(std::move(letter.asker));
+    }
 }
 
 void Borrower::lose(const Handle& handle) {
@@ -112,6 +121,9 @@ void Borrower::lose(const Handle& handle) {
     const Error why{Errc::reset, {}, "the host on which its last turn ran has stopped"};
     context.report(Trouble::KeyLost, handle.key, "move", why);
     PendingWork& pending = cell->pending();
+    // Nobody else tells their senders, which have asked this node and not the holder.
+    for (const ReturnAddress& asker : pending.relayed_askers)
+        context.responder(asker).fail(interruption_by(why));
     // They may have been handled.
     for (std::uint64_t left = pending.borrow.value().unconfirmed; left > 0 && !pending.backlog.empty();
          --left)
@@ -148,6 +160,7 @@ void Borrower::on_return(Cell* cell, const Delivery& message) {
 /// The record's letters are older than those that wait here.
 void Borrower::end_loan(Cell& cell, KeyRecord record) {
     record.borrow.reset();
+    cell.pending().relayed_askers = {};
     for (EntityLetter& letter : cell.pending().take_record().letters)
         record.letters.push_back(std::move(letter));
     cell.restore(std::move(record));

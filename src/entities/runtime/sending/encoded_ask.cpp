@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "encoded_ask.hpp"
 
+#include "entities/runtime/turns/call_chain.hpp"
 #include "entities/shards/group/large_payload.hpp"
 #include "entities/shards/group/message_subject.hpp"
 
@@ -10,7 +11,7 @@ EncodedAsk::EncodedAsk(const detail::ActorLink& link, std::string_view key,
                        const detail::ActorMessage& message, std::chrono::milliseconds timeout,
                        detail::ActorLink::Purpose purpose)
     : sender_(link.sender), manifest_(message.manifest), timeout_(timeout), trace_at_(key.size()),
-      interleaves_(message.interleaves) {
+      interleaves_(message.interleaves), has_idempotency_key_(!link.idempotency_key.empty()) {
     const auto trace = trace_context_for(link);
     payload_at_ = key.size() + trace.size();
     bytes_.resize(payload_at_);
@@ -23,6 +24,7 @@ EncodedAsk::EncodedAsk(const EncodedAsk& other)
     : sender_(other.sender_), error_(other.error_ ? std::make_unique<Error>(*other.error_) : nullptr),
       manifest_(other.manifest_), timeout_(other.timeout_), trace_at_(other.trace_at_),
       payload_at_(other.payload_at_), interleaves_(other.interleaves_),
+      has_idempotency_key_(other.has_idempotency_key_),
       large_(other.large_.empty() ? Slice{} : copy_with_margins(other.key(), other.large_.bytes())) {
     bytes_.append(other.bytes_.begin(), other.bytes_.end());
 }
@@ -42,7 +44,10 @@ void EncodedAsk::send(const NodeInternals::Asker& asker) {
              .payload = bytes.subspan(payload_at_),
              .trace_context = bytes.first(payload_at_).subspan(trace_at_)};
     const Margins margins = use_large_payload(ask, large);
-    sender_->group().router().ask(shard(), key(), ask, timeout_, asker, Router::Urgency::Ordinary, margins);
+    Router& router = sender_->group().router();
+    const std::size_t to = shard();
+    const auto retrying = has_idempotency_key_ ? router.with_retries(to, asker, replace_timeout) : nullptr;
+    router.ask(to, key(), ask, timeout_, retrying ? retrying : asker, Router::Urgency::Ordinary, margins);
 }
 
 Error undecodable_reply(std::string_view type, std::string_view key, Error why) {

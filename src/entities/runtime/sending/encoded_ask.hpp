@@ -35,6 +35,7 @@ private:
     std::size_t trace_at_;
     std::size_t payload_at_ = 0;
     bool interleaves_;
+    bool has_idempotency_key_;
     Slice large_;              ///< a large payload, with margins
     fmt::memory_buffer bytes_; ///< the key, the trace context and a small payload
 };

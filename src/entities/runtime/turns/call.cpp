@@ -78,6 +78,11 @@ void Call::report(Trouble trouble, const Error& why) {
     fail_asker(why);
 }
 
+void Call::interrupt(const Error& why) {
+    if (!refusal_) defer().fail(interruption_by(why));
+    report(Trouble::TurnAbandoned, why);
+}
+
 void Call::fail_asker(const Error& why) {
     if (!refusal_) refusal_ = std::make_unique<Error>(why);
     if (transaction) return transaction->set_outcome(why);

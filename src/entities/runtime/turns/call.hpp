@@ -67,6 +67,8 @@ public:
     Responder defer() override;
     /// Logs `why`, and fails the ask.
     void report(Trouble trouble, const Error& why);
+    /// The same for a turn that its host abandons.
+    void interrupt(const Error& why);
 
     std::span<const std::byte> trace_context() const noexcept { return payload_of(message_.trace_context); }
     std::uint64_t attempt() const noexcept { return message_.attempt; }

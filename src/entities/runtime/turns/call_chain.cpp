@@ -46,6 +46,11 @@ void append_timeout(std::string& chain, std::chrono::milliseconds timeout) {
     chain.append(timeout_link(timeout).data(), link_header_bytes);
 }
 
+void replace_timeout(std::span<std::byte> payload, std::chrono::milliseconds timeout) noexcept {
+    const auto link = timeout_link(timeout);
+    std::memcpy(payload.last(link.size() + sizeof(std::uint16_t)).data(), link.data(), link.size());
+}
+
 std::optional<std::chrono::milliseconds> take_timeout(std::string_view& chain) noexcept {
     if (chain.size() < link_header_bytes || chain.back() != 0) return std::nullopt;
     std::uint64_t id = 0;

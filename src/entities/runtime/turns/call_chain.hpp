@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <fmt/format.h>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -23,6 +24,8 @@ void append_chain(fmt::memory_buffer& out, std::string_view chain, std::uint64_t
                   std::string_view key, std::chrono::milliseconds timeout,
                   std::string_view idempotency_key = {});
 void append_timeout(std::string& chain, std::chrono::milliseconds timeout);
+/// For a payload that append_chain() has ended.
+void replace_timeout(std::span<std::byte> payload, std::chrono::milliseconds timeout) noexcept;
 /// Removes it from the chain.
 std::optional<std::chrono::milliseconds> take_timeout(std::string_view& chain) noexcept;
 /// The same. Empty if there is none.

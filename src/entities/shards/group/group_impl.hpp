@@ -49,7 +49,8 @@ public:
         /// Of a host. Absent: it takes no shard before on_prepared().
         std::optional<sharding::HostTraits> traits = sharding::HostTraits{sharding::HostKind::Shards};
         sharding::StopRank stop_rank{};
-        std::uint64_t nested_fields = 0;    ///< as in GroupSettings
+        std::uint64_t nested_fields = 0; ///< as in GroupSettings
+        sharding::KeptFor replies_kept_for{};
         sharding::EntitiesOf entities_of{}; ///< for prefetching; needs ShardHost::entities
         sharding::UnloadSome unload_some{};
 
@@ -186,7 +187,7 @@ private:
     void add_peer(const UniqueAddress& peer) override;
     void remove_peer(NodeId peer) override;
     void redirect(Shard shard, const sharding::Redirection& to) override;
-    bool redirect_if_idle(Shard shard, NodeId host, sharding::Stamp stamp) override;
+    bool redirect_if_idle(Shard shard, const sharding::Redirection& to) override;
     bool has_waiting_messages() override { return router_->buffered_bytes() > 0; }
     bool confirm(const sharding::Receipt& receipt) override { return router_->confirm(receipt); }
     void open_queue(Shard shard, sharding::Stamp stamp) override { hosting_->open_queue(shard, stamp); }

@@ -4,6 +4,7 @@
 #include "base/ensure.hpp"
 #include "base/what_of.hpp"
 #include "entities/shards/plain_entities/entity_table.hpp"
+#include "interruption.hpp"
 #include "mailbox/executor_runner.hpp"
 #include "net/application_calls.hpp"
 #include <algorithm>
@@ -281,8 +282,8 @@ void HostQueue::deliver(ReceivedTell tell, const Envelope& envelope) {
     const HostContext& group = *context_;
     const GateGuard guard{gate_};
     if (!guard || group.is_stopped || !group.host.receive) [[unlikely]]
-        return fail(tell, "sharding.messages.dropped.not_running",
-                    "shard " + std::to_string(envelope.shard) + " does not run here, or takes no messages");
+        return fail_not_running(tell, "shard " + std::to_string(envelope.shard) +
+                                          " does not run here, or takes no messages");
     tell.payload = envelope.payload;
     arrived_at_ = envelope.sent_at;
     const Delivery delivery = group.node.delivery(tell, group.path);
@@ -311,16 +312,16 @@ void HostQueue::wake_messages() {
 }
 
 void HostQueue::drop(const ReceivedTell& tell, mail::Drop reason) const {
-    if (reason == mail::Drop::Full)
-        fail(tell, "sharding.messages.dropped.inbox_full", "its host's inbox is full");
-    else
-        fail(tell, "sharding.messages.dropped.not_running",
-             "the shard does not run here: its host has stopped");
+    if (reason != mail::Drop::Full)
+        return fail_not_running(tell, "the shard does not run here: its host has stopped");
+    context_->node.count("sharding.messages.dropped.inbox_full");
+    context_->node.delivery(tell, context_->path).fail(context_->name + ": its host's inbox is full");
 }
 
-void HostQueue::fail(const ReceivedTell& tell, std::string_view counter, const std::string& why) const {
-    context_->node.count(counter);
-    context_->node.delivery(tell, context_->path).fail(context_->name + ": " + why);
+void HostQueue::fail_not_running(const ReceivedTell& tell, const std::string& why) const {
+    context_->node.count("sharding.messages.dropped.not_running");
+    context_->node.delivery(tell, context_->path)
+        .fail(as_interrupted({Errc::closed, {}, context_->name + ": " + why}));
 }
 
 void HostQueue::note_thrown(const std::string& what) const {

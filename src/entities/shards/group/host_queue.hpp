@@ -101,7 +101,7 @@ public:
         return mailbox;
     }
     /// Counts a message that will not be handled, and fails its ask.
-    void fail(const ReceivedTell& tell, std::string_view counter, const std::string& why) const;
+    void fail_not_running(const ReceivedTell& tell, const std::string& why) const;
     void drop(const ReceivedTell& tell, mail::Drop reason) const;
     /// A mailbox has got a message, so the application's actions take turns with it.
     void note_mail() noexcept {

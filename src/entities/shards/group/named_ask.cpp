@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "named_ask.hpp"
 
+#include "interruption.hpp"
 #include "message_subject.hpp"
 
 namespace muster::sharding {
 
 void name_recipient(Error& error, std::string_view group, std::size_t shard, std::string_view key) {
+    remove_interruption_mark(error);
     // The subject of an ask that was sent is the group's path on the owner.
     const auto target = ActorAddress::parse(error.subject);
     error.subject = message_subject(group, shard, key) + (target ? " on " + target->node().host_port() : "");

@@ -5,7 +5,8 @@
 
 namespace muster::sharding {
 
-/// Replaces the subject of an error that the Router or the node has given to an ask.
+/// Replaces the subject of an error that the Router or the node has given to an ask, and removes the mark of
+/// an interruption.
 void name_recipient(Error& error, std::string_view group, std::size_t shard, std::string_view key);
 
 class NamedAsk final : public detail::Completable<result<Answer>> {

@@ -7,6 +7,7 @@
 #include "base/setting_limits.hpp"
 #include "entities/shards/limits.hpp"
 #include "mailbox/mailbox.hpp"
+#include "router_retries.hpp"
 #include "wire/ask_path_text.hpp"
 #include "wire/tell_bytes.hpp"
 #include <algorithm>
@@ -249,6 +250,11 @@ std::uint64_t Router::open_ask(Path& path, const Outgoing& out) {
 }
 
 TellResult Router::send(Shard shard, Path& path, const Outgoing& out) {
+    Retries* const retries = path.traffic->retries.get();
+    return retries ? retries->send(path, out) : send_now(shard, path, out);
+}
+
+TellResult Router::send_now(Shard shard, Path& path, const Outgoing& out) {
     Tell routed{.target_path = path.owner->target.path(),
                 .manifest = out.tell.manifest,
                 .sender_path = out.tell.sender_path,
@@ -349,6 +355,7 @@ void Router::close(Error why) {
     // A message that another thread is submitting is in busy_ afterwards.
     for (const Stripe& stripe : stripes_) const std::scoped_lock submitted{stripe.mutex};
     fail_tells();
+    close_retries();
 }
 
 std::size_t Router::drop_buffered() {

@@ -10,7 +10,8 @@
 ///  - The *buffer* holds accepted messages without a number, while the shard has no running owner or no room.
 ///  - *Waiting tells* are not accepted yet: their callers wait for room.
 ///
-/// Other entities pass a large ask that waits for room (router_asks.cpp).
+/// Other entities pass a large ask that waits for room (router_asks.cpp), and an ask that waits for its retry
+/// (router_retries.hpp).
 ///
 /// A shard is *busy* from its first message until a *scan* finds its line empty. A *probe* asks the owner of
 /// a quiet window for a receipt. Each line is under its shard's mutex. Only the node's loop changes routes.
@@ -53,6 +54,10 @@ public:
     enum class Urgency : bool { Ordinary, Urgent };
     void ask(std::size_t shard, std::string_view key, const Tell& question, std::chrono::milliseconds timeout,
              const Asker& asker, Urgency urgency = Urgency::Ordinary, Margins margins = Margins::No);
+    /// Replaces the timeout that the payload of an ask names to its host.
+    using SetTimeout = void (*)(std::span<std::byte> payload, std::chrono::milliseconds timeout);
+    /// The asker for an ask() with an idempotency key, which is then sent again after a failover.
+    Asker with_retries(std::size_t shard, const Asker& caller, SetTimeout set_timeout);
     /// Waived: the tell waits even if the line is full. Its sender has asked is_line_full_for() earlier.
     enum class LineLimit : bool { Applies, Waived };
     void tell_when_room(std::size_t shard, std::string_view key, const Tell& message,
@@ -87,7 +92,7 @@ public:
     bool confirm_from(NodeId host, const Receipt& receipt);
 
     // The Runtime's thread; as the functions of Port.
-    void add_host(const UniqueAddress& node);
+    void add_host(const UniqueAddress& node, Duration replies_kept_for);
     void remove_host(NodeId node);
     /// From now on, messages for exactly these hosts stay in the buffer.
     void hold(const std::set<NodeId>& hosts);
@@ -103,10 +108,12 @@ public:
 
 private:
     class LocalWindow;
+    class Retries;
     struct HostRoute {
         NodeId node{}; ///< set with `route`
         ActorAddress target;
-        TellRoute route; ///< resolved before a shard is routed here; a proxy never needs it
+        Duration replies_kept_for{}; ///< Duration::max() for a proxy
+        TellRoute route;             ///< resolved before a shard is routed here; a proxy never needs it
         std::atomic<bool> is_congested{false}; ///< buffered messages wait for room, and get it first
         std::atomic<bool> is_held{false};      ///< see Router::hold()
         /// A tell has waited for the congested lane in vain, and no buffer has been flushed to it since.
@@ -222,6 +229,7 @@ private:
         PartyHoldings<NamedParty> tells_by_key; ///< how many of `tells` each key has
         std::unique_ptr<AskReserve> asks; ///< made for the first ask without room; by the numbers of `sent`
         std::unique_ptr<LargeAsks> large; ///< made for the first one
+        std::shared_ptr<Retries> retries; ///< made for the first ask with an idempotency key, and then kept
     };
     struct Path {
         HostRoute* owner = nullptr; ///< of the tenure
@@ -291,6 +299,12 @@ private:
     void enlist(Shard shard, Traffic& traffic, const Outgoing& out, Caller caller);
     void delist_if_empty(Shard shard, const Traffic& traffic);
 
+    // Retries (router_retries.cpp).
+    void set_replies_kept_for(Duration time);
+    /// Returns when it is due.
+    Instant tend_retries(Instant now);
+    void close_retries();
+
     // Large asks (router_asks.cpp).
     /// The hosts that have no room for fragmented asks (true), or for others. Its order has no effect.
     using FullQueues = std::set<std::pair<HostRoute*, bool>>;
@@ -327,7 +341,10 @@ private:
     bool has_room(const Path& path) const noexcept;
     /// A local shard sends no receipt to say that it is paused.
     static void note_pause(Shard shard, Path& path) noexcept;
+    /// Every message passes here, in the order of its key.
     TellResult send(Shard shard, Path& path, const Outgoing& out);
+    /// Adds it to the window.
+    TellResult send_now(Shard shard, Path& path, const Outgoing& out);
     /// Numbers the ask that is going to be the next message of the window. 0 if it has failed.
     std::uint64_t open_ask(Path& path, const Outgoing& out);
     /// Sends or defers the newest message of the window, which counts `bytes` there.
@@ -366,10 +383,12 @@ private:
     const std::weak_ptr<void> owner_;
     const std::function<void()> wake_;
     std::atomic<bool> is_closed_{false};
+    std::atomic<Duration> replies_kept_for_{Duration::max()}; ///< the least among the hosts
     const ForkStamp fork_stamp_{};
     alignas(64) std::atomic<std::size_t> buffered_bytes_{0};
     std::atomic<std::size_t> waiting_bytes_{0};
     std::atomic<std::size_t> waiting_ask_bytes_{0};
+    std::atomic<std::size_t> retry_bytes_{0};
     std::atomic<std::size_t> unconfirmed_bytes_{0}; ///< updated with each receipt and request for one
 
     alignas(64) std::vector<Stripe> stripes_; ///< a power of two
@@ -392,6 +411,7 @@ private:
     std::set<HostRoute*> congested_; ///< its order has no effect
     Instant scan_at_ = Instant::max();
     Instant expire_not_before_{};
+    Instant retry_not_before_{};
     bool had_waiting_asks_ = false; ///< so a host may still be marked as awaited
 };
 

@@ -6,7 +6,7 @@
 /// every message passes here on its way to the window, if its key has one that waits.
 #include "base/first_attempt.hpp"
 #include "entities/shards/limits.hpp"
-#include "router.hpp"
+#include "router_retries.hpp"
 #include "transport/route_queues.hpp"
 #include <algorithm>
 #include <queue>
@@ -115,6 +115,8 @@ Router::Placed Router::send_large_ask(Shard shard, Path& path, const Outgoing& o
     }
 
     const FirstAttempt attempt;
+    // Retries must not count as a part of this ask.
+    if (traffic.retries && !traffic.retries->send_ahead_of(path, out)) return {TellResult::Full};
     const std::size_t before = traffic.sent.bytes();
     const TellResult told = send(shard, path, counted);
     if (traffic.sent.bytes() > before) sent.add(traffic.sent.last(), traffic.sent.bytes() - before, host);

@@ -4,6 +4,7 @@
 
 #include "base/invariants.hpp"
 #include "net/loop_check.hpp"
+#include "router_retries.hpp"
 #include <algorithm>
 #include <array>
 #include <bit>
@@ -26,8 +27,11 @@ constexpr unsigned scans_per_probe_max = 16;
 
 } // namespace
 
-void Router::add_host(const UniqueAddress& node) {
-    peers_[id_of(node)].target = ActorAddress::of(node.address(), path_).value();
+void Router::add_host(const UniqueAddress& node, Duration replies_kept_for) {
+    HostRoute& peer = peers_[id_of(node)];
+    peer.target = ActorAddress::of(node.address(), path_).value();
+    peer.replies_kept_for = replies_kept_for;
+    set_replies_kept_for(std::min(replies_kept_for_.load(), replies_kept_for));
 }
 
 void Router::remove_host(NodeId node) {
@@ -45,6 +49,9 @@ void Router::remove_host(NodeId node) {
     }
     congested_.erase(peer);
     peers_.erase(found);
+    Duration least = Duration::max();
+    for (const auto& [id, other] : peers_) least = std::min(least, other.replies_kept_for);
+    set_replies_kept_for(least);
 }
 
 void Router::hold(const std::set<NodeId>& hosts) {
@@ -99,6 +106,7 @@ void Router::set_route(Shard shard, HostRoute* owner, const Redirection& to, Hos
         MUSTER_ENSURE(traffic->sent.size() == 0 && traffic->deferred_bytes == 0 &&
                           traffic->charged_bytes == 0,
                       "a new route begins with an empty window");
+        if (traffic->retries) traffic->retries->on_route(to);
         traffic->is_paused = false;
         traffic->accepted_bytes = 0;
     }
@@ -183,6 +191,7 @@ void Router::take_back(Shard shard, Path& path) {
             is_ask ? node_.withdraw_ask(tell.ask.value) : std::pair{Asker{}, Instant::max()};
         if (is_ask && !asker) continue;
         const Outgoing out{envelope.key, tell, asker, {}, deadline};
+        if (traffic.retries) traffic.retries->on_taken_back(out);
         if (traffic.has_waiting_ask(out.key))
             add_waiting_ask(shard, *traffic.large, younger_ask, out);
         else
@@ -326,7 +335,7 @@ void Router::scan(Instant now) {
         forget_replied(traffic);
         if (traffic.sent.size() < unconfirmed && !traffic.buffer.empty()) flushing_.insert(shard);
         expire_waiting_asks(shard, path, now); // frees the room of cancelled ones
-        if (traffic.is_empty()) {
+        if (traffic.is_empty() && (!traffic.retries || traffic.retries->empty())) {
             traffic.is_busy = false;
             traffic.feed = nullptr;
             traffic.asks = nullptr;
@@ -345,6 +354,7 @@ void Router::scan(Instant now) {
 Instant Router::tend(Instant now) {
     MUSTER_ENSURE(is_on_loop_or_ended(node_), "only the node's loop flushes buffers");
     expire(now);
+    const Instant retry_at = tend_retries(now);
     const bool retries_asks = send_waiting_asks(now);
     flush_all(now);
     const bool admits_more = admit_all(now);
@@ -360,7 +370,7 @@ Instant Router::tend(Instant now) {
     if (!congested_.empty()) return now + congestion_retry_after;
     if (!flushing_.empty()) return now;
     if (retries_asks) return now + congestion_retry_after;
-    return std::min(scan_at_, std::max(next_deadline_, expire_not_before_));
+    return std::min({scan_at_, retry_at, std::max(next_deadline_, expire_not_before_)});
 }
 
 bool Router::confirm_all(bool only_routed) {

@@ -15,8 +15,10 @@ void ShardDirectory::on(NodeId from, const Whereabouts& whereabouts, Outages& ou
         if (route.tenure <= tenure(route.shard)) continue; // both hosts of a move may tell the sender
         const Known used = record({route.shard, route.tenure, route.since, route.host}, news);
         // Only the used host can have handled the unconfirmed messages, so its mark is always complete.
-        const bool has_mark = route.since <= used.tenure || from == used.host;
-        redirect(route.shard, has_mark ? std::optional{route.handled} : std::nullopt);
+        const bool is_recreated = route.since > used.tenure;
+        const bool has_mark = !is_recreated || from == used.host;
+        port_.redirect(route.shard, {route.host, stamp_of(route.tenure), has_mark ? route.handled : 0,
+                                     !has_mark, is_recreated});
     }
     outages.on_lost(std::move(news.lost), now);
     outages.on_routes(news.running, now);
@@ -27,7 +29,10 @@ void ShardDirectory::on(const Hints& hints, Outages& outages, Instant now) {
     std::map<NodeId, MarkRequest> requests;
     for (const Hint& hint : hints.hints) {
         if (hint.tenure <= tenure(hint.shard)) continue;
-        if (port_.redirect_if_idle(hint.shard, hint.host, stamp_of(hint.tenure)))
+        const Redirection to{.host = hint.host,
+                             .stamp = stamp_of(hint.tenure),
+                             .is_recreated = hint.since > tenure(hint.shard)};
+        if (port_.redirect_if_idle(hint.shard, to))
             record(hint, news);
         else
             requests[hint.host].shards.push_back(hint.shard);
@@ -58,10 +63,6 @@ Locate ShardDirectory::missing() const {
     return locate;
 }
 
-void ShardDirectory::redirect(Shard shard, std::optional<std::uint64_t> handled) {
-    port_.redirect(shard, {host(shard), stamp_of(tenure(shard)), handled.value_or(0), !handled});
-}
-
 void ShardDirectory::on(NodeId from, const Receipts& receipts) {
     for (const Receipt& receipt : receipts.receipts)
         if (host(receipt.shard) != from || !port_.confirm(receipt)) port_.count(Tally::Stale);
@@ -73,7 +74,7 @@ void ShardDirectory::on_admitted(NodeId node, Outages& outages, Instant now) {
     std::vector<ShardAt> running;
     for (Shard shard = 0; shard < routes_.size(); ++shard) {
         if (host(shard) != node) continue;
-        redirect(shard, 0);
+        port_.redirect(shard, {node, stamp_of(tenure(shard))});
         running.push_back({shard, node});
     }
     outages.on_routes(running, now);

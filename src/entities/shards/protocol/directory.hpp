@@ -41,8 +41,6 @@ private:
 
     /// Returns the route that it replaces.
     Known record(const Hint& route, News& news);
-    /// Sends to the best known tenure. Without a mark the unconfirmed messages are dropped.
-    void redirect(Shard shard, std::optional<std::uint64_t> handled);
 
     Roster& roster_;
     Port& port_;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "group_core.hpp"
 
+#include "base/setting_limits.hpp"
 #include "timer_grid.hpp"
 #include <algorithm>
 #include <type_traits>
@@ -278,6 +279,13 @@ std::uint64_t GroupCore::database() const {
             entry.is_host() && standing && standing->is_ready)
             return entry.profile->traits.database;
     return 0;
+}
+
+Duration GroupCore::replies_kept_by(NodeId node) const noexcept {
+    const Roster::Entry* const entry = roster_.participant(node);
+    if (!entry || !entry->profile->is_host) return Duration::max();
+    return std::chrono::milliseconds{
+        std::min<std::uint64_t>(entry->profile->replies_kept_for.ms, setting_duration_max.count())};
 }
 
 std::vector<UniqueAddress> GroupCore::peers(HostKind kind) const {

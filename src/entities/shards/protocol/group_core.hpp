@@ -51,6 +51,8 @@ public:
         const Roster::Entry* const entry = roster_.participant(node);
         return entry ? entry->channel : nullptr;
     }
+    /// Duration::max() for a node that is no host.
+    Duration replies_kept_by(NodeId node) const noexcept;
     /// As Roster::on_channel_due.
     void on_channel_due(NodeId node) { roster_.on_channel_due(node); }
     /// A routed message names a tenure without an open queue. This call may open it.

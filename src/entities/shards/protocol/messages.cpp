@@ -16,7 +16,10 @@ auto fields_of(Value& v) {
     using T = std::remove_const_t<Value>;
     if constexpr (std::is_same_v<T, Profile>)
         return std::tie(v.instance, v.count, v.placement, v.is_host, v.promised, v.has_existed, v.is_early,
-                        v.is_ready, v.traits, v.takes_hints, v.awaited, v.sees_crash_loop, v.forwards_hints);
+                        v.is_ready, v.traits, v.takes_hints, v.awaited, v.sees_crash_loop, v.forwards_hints,
+                        v.replies_kept_for);
+    else if constexpr (std::is_same_v<T, KeptFor>)
+        return std::tie(v.ms);
     else if constexpr (std::is_same_v<T, HostTraits>)
         return std::tie(v.kind, v.database, v.lacks_callees);
     else if constexpr (std::is_same_v<T, Segment>)
@@ -128,7 +131,7 @@ struct FieldReader {
     template <class T>
     bool get(T& value) {
         [[maybe_unused]] std::uint64_t number = 0;
-        if (std::is_same_v<T, NestedFields> && in.empty()) return true;
+        if ((std::is_same_v<T, NestedFields> || std::is_same_v<T, KeptFor>)&&in.empty()) return true;
         if constexpr (std::is_scalar_v<T>) {
             if (!get_number(number) || number > highest_of<T>()) return false;
             value = static_cast<T>(number);

@@ -21,6 +21,12 @@ struct HostTraits {
     bool lacks_callees = false; ///< it takes part without a type that its entities call
 };
 
+/// How long a host keeps the reply to an ask with an idempotency key; 0 if it keeps none. It ends its
+/// message, and 0.15.0 does not send it.
+struct KeptFor {
+    std::uint64_t ms = 0;
+};
+
 /// The greeting and its reply.
 struct Profile {
     std::uint64_t instance = 0; ///< rises when a node starts the group again
@@ -39,6 +45,7 @@ struct Profile {
     /// The processes at the recipient's address keep crashing.
     bool sees_crash_loop = false;
     bool forwards_hints = false; ///< as `takes_hints`
+    KeptFor replies_kept_for{};
 };
 
 struct Ping {};

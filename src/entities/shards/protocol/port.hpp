@@ -23,6 +23,7 @@ struct GroupSettings {
     /// Higher in a build whose states have more fields inside their fields. A host with fewer cannot change
     /// all of such a state.
     std::uint64_t nested_fields = 0;
+    KeptFor replies_kept_for{};
 };
 
 /// Failures that are logged and counted.
@@ -69,6 +70,7 @@ struct Redirection {
     Stamp stamp{};
     std::uint64_t handled = 0; ///< unconfirmed messages above it are sent again
     bool is_lost = false;      ///< nobody knows which were handled, so none is sent again
+    bool is_recreated = false; ///< it was created anew since the previous route, so its waiting asks are lost
 };
 
 /// One greeting to a member, and what this node knew when it sent it.
@@ -100,7 +102,7 @@ public:
     // This node as a sender.
     virtual void redirect(Shard shard, const Redirection& to) = 0;
     /// Changes nothing, and returns false, if messages to the shard are unconfirmed.
-    virtual bool redirect_if_idle(Shard shard, NodeId host, Stamp stamp) = 0;
+    virtual bool redirect_if_idle(Shard shard, const Redirection& to) = 0;
     /// Whether messages are buffered, as for a shard without a route.
     virtual bool has_waiting_messages() = 0;
     /// False if no such message was sent.

@@ -64,7 +64,8 @@ Profile Roster::own_profile() const {
             .is_ready = is_ready(),
             .traits = traits_.value_or(HostTraits{}),
             .takes_hints = true,
-            .forwards_hints = true};
+            .forwards_hints = true,
+            .replies_kept_for = settings_.replies_kept_for};
 }
 
 bool Roster::matches(const Profile& theirs) const noexcept {
