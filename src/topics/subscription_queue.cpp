@@ -13,12 +13,12 @@ SubscriptionQueue::SubscriptionQueue(NodeInternals services, std::string_view to
     : services_(std::move(services)), subject_("subscription to " + std::string{topic}),
       messages_max_(messages_max), gap_warning_(std::move(gap_warning)) {}
 
-void SubscriptionQueue::put(std::span<const std::byte> payload) {
+void SubscriptionQueue::put(std::span<const std::byte> payload, std::string_view topic) {
     // A copy, because a shared payload would keep its whole receive buffer.
-    Slice message = Slice::copy_of(payload);
+    Entry message{Slice::copy_of(payload), std::string{topic}};
     std::unique_lock lock{mutex_};
     if (is_closed_) return;
-    bytes_ += payload.size();
+    bytes_ += message.bytes();
     std::uint64_t dropped = 0;
     for (; !messages_.empty() && (messages_.size() == messages_max_ || bytes_ > bytes_max); ++dropped) pop();
     missed_ += dropped;
@@ -80,7 +80,7 @@ void SubscriptionQueue::wait(Timeout timeout, Reader reader) {
     });
 }
 
-result<Slice> SubscriptionQueue::take() {
+result<SubscriptionQueue::Entry> SubscriptionQueue::take() {
     std::unique_lock lock{mutex_};
     MUSTER_ENSURE(!waiting_.reader || (messages_.empty() && !is_closed_),
                   "a message or the end wakes the reader");
@@ -112,11 +112,11 @@ Error SubscriptionQueue::report_gap(std::uint64_t missed) const {
                 " messages; read faster, or subscribe with a mailbox"};
 }
 
-Slice SubscriptionQueue::pop() {
-    Slice oldest = std::move(messages_.front());
+SubscriptionQueue::Entry SubscriptionQueue::pop() {
+    Entry oldest = std::move(messages_.front());
     messages_.pop_front();
-    MUSTER_ENSURE(oldest.size() <= bytes_, "each waiting message is counted");
-    bytes_ -= oldest.size();
+    MUSTER_ENSURE(oldest.bytes() <= bytes_, "each waiting message is counted");
+    bytes_ -= oldest.bytes();
     ++popped_;
     return oldest;
 }

@@ -26,7 +26,7 @@ public:
     SubscriptionQueue(NodeInternals services, std::string_view topic, std::size_t messages_max,
                       std::shared_ptr<OnceAMinute> gap_warning);
 
-    void put(std::span<const std::byte> payload);
+    void put(std::span<const std::byte> payload, std::string_view topic);
     /// The next take() returns `error`, ahead of the waiting messages.
     void report(Error error);
     /// The waiting messages can still be taken.
@@ -49,7 +49,7 @@ public:
     Unread unread(Instant since);
 
     void wait(Timeout timeout, Reader reader) override;
-    result<Slice> take() override;
+    result<Entry> take() override;
     boost::asio::any_io_executor executor() const override { return services_.current_executor(); }
 
 private:
@@ -58,7 +58,7 @@ private:
         Registration timer;
     };
 
-    Slice pop();
+    Entry pop();
     Instant now() const;
     /// Releases `lock`, and then completes the reader, if one waits.
     void wake(std::unique_lock<std::mutex>& lock);
@@ -73,7 +73,7 @@ private:
     const std::shared_ptr<OnceAMinute> gap_warning_;
 
     std::mutex mutex_;
-    std::deque<Slice> messages_;
+    std::deque<Entry> messages_;
     std::size_t bytes_ = 0;
     std::uint64_t missed_ = 0;   ///< dropped since the last take()
     std::uint64_t overflow_ = 0; ///< dropped since the last sample_backlog()

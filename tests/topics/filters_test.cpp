@@ -38,9 +38,10 @@ protected:
         world.network.run_for(100ms);
         return queued;
     }
-    result<Price> next(const TopicSubscription<Price>& reader) {
-        std::optional<result<Price>> read;
-        reader.async_next(1s, [&read](const result<Price>& price) { read = price; });
+    template <class Read>
+    result<Read> next(const TopicSubscription<Read>& reader) {
+        std::optional<result<Read>> read;
+        reader.async_next(1s, [&read](const result<Read>& price) { read = price; });
         world.run_until([&] { return read.has_value(); });
         return read.value();
     }
@@ -152,6 +153,21 @@ TEST_F(Filters, AReaderHasOneQueueForAllItsTopics) {
     EXPECT_EQ(next(reader).error(), Errc::limit_reached);
     EXPECT_EQ(next(reader).value().cents, 2);
     EXPECT_EQ(next(reader).value().cents, 3);
+}
+
+TEST_F(Filters, AReaderLearnsTheTopicOfEachMessageAlsoAfterAGap) {
+    const auto reader = topics[1]->subscribe<WithTopic<Price>>(bars, 2).value();
+    ASSERT_TRUE(wait(subscribed(1, bars)));
+    for (long n = 1; n <= 3; ++n) {
+        topics[0]->publish_value("bars/" + std::to_string(n), Price{.cents = n}).value();
+        world.network.run_for(100ms);
+    }
+    EXPECT_EQ(next(reader).error(), Errc::limit_reached);
+    for (long n = 2; n <= 3; ++n) {
+        const WithTopic<Price> read = next(reader).value();
+        EXPECT_EQ(read.topic, "bars/" + std::to_string(n));
+        EXPECT_EQ(read.message.cents, n);
+    }
 }
 
 TEST_F(Filters, AnAwaitedOneWaitsForEveryMemberAndMissesNoLaterMessage) {
