@@ -99,7 +99,7 @@ struct KeyRoutes {
     }
 
     void ask(const Fields& fields, std::string_view manifest, std::string payload, Responder answer) const {
-        const std::string path = fmt::format("{}actors/{}", service_path_front, field_or(fields, "type"));
+        const std::string path = fmt::format("{}{}", entity_control_path_front, field_or(fields, "type"));
         auto then = [node = daemon, path, manifest, payload = std::move(payload)](boost::json::object body,
                                                                                   Responder to) {
             const auto* const text = body["owner"].if_string();

@@ -38,7 +38,7 @@ struct ShapeAsk {
     }
 
     void ask(const Address& host, Responder answer, OnFailure on_failure) const {
-        const std::string path = fmt::format("{}actors/{}", service_path_front, type);
+        const std::string path = fmt::format("{}{}", entity_control_path_front, type);
         const Tell tell{
             .target_path = path, .manifest = manifest, .payload = payload_of(payload), .priority = true};
         const boost::json::object body{{"type", type}, {"answeredBy", host.to_string()}};

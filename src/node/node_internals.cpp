@@ -64,6 +64,11 @@ void NodeInternals::on_silent_members(SyncFunction<void()> callback) const {
     daemon_->services().on_silent_members = std::move(callback);
 }
 
+Registration NodeInternals::on_session_ended(std::function<void(const SessionEnd&)> callback) const {
+    return daemon_->messaging().session_observers().add(daemon_->guarded(std::move(callback)),
+                                                        SessionObservers::For::Service);
+}
+
 TellResult NodeInternals::tell(const Address& to, const Tell& message) const {
     auto told = TellResult::NoRoute;
     daemon_->with_transport([&](ClusterTransport& transport) { told = transport.tell(to, message); });

@@ -175,6 +175,8 @@ public:
     bool is_silent_member(const UniqueAddress& node) const;
     /// Sets the one function that is called on the Runtime's thread after they have changed.
     void on_silent_members(SyncFunction<void()> callback) const;
+    /// As ClusterDaemonHandle::on_session_ended(), but also if only muster's own messages were lost.
+    Registration on_session_ended(std::function<void(const SessionEnd&)> callback) const;
     /// Fails with not_supported, and this subject, if the transport carries membership only.
     result<void> require_tells(std::string_view subject) const;
     /// As Dispatcher::make_mailbox, for a coroutine. With neither worker nor executor, it is on the node's

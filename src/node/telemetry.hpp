@@ -36,7 +36,8 @@ constexpr MetricRow node_metrics[] = {
      "replies that were late, duplicated or from the wrong incarnation"},
     {{"node.reports.sent", "node.reports.delivered"},
      Kind::Counter,
-     "the part of `transport.tells.sent` and `transport.tells.delivered` that carries members' reports, "
+     "the part of `transport.tells.sent` and `transport.tells.delivered` that carries members' reports and "
+     "requests about entity types, "
      "mostly for a status page or `muster`"},
     {{"node.forwards"}, Kind::Counter, "tells forwarded"},
     {{"node.forwards.dropped.hop_limit"}, Kind::Counter, "tells not forwarded after 16 hops"},

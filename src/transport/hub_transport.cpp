@@ -2,6 +2,7 @@
 #include "hub_transport.hpp"
 
 #include "wire/ask_path.hpp"
+#include "wire/report_paths.hpp"
 #include <string_view>
 #include <utility>
 
@@ -12,9 +13,12 @@ constexpr std::string_view own_manifest_front = "muster.";
 /// A larger message of muster's may carry the state of an entity.
 constexpr std::size_t own_payload_bytes_max = 2048;
 
-/// Whether a tell to `path` is a message of muster's own protocols: leases, watches, or the control of shards
-/// and topics. They share their prefix with the paths of asks, where programs can register no handler.
+/// Whether a tell to `path` is a message of muster's own protocols: leases, watches, reports, or the control
+/// of shards and topics. They share their prefix with the paths of asks, where programs can register no
+/// handler.
 bool is_own_tell(std::string_view path, const Tell& tell) noexcept {
+    if (is_report(tell)) [[unlikely]]
+        return true;
     const bool has_own_manifest = tell.manifest.starts_with(own_manifest_front);
     if (!tell.priority && !has_own_manifest) [[likely]]
         return false;
@@ -39,8 +43,8 @@ TellResult tell_as_own(transport::Hub& hub, const std::shared_ptr<transport::Ass
         if (!context || queue.account_period().get() != period) return;
         if (const auto account = context->account_of(association->address()))
             account->add_own(lane);
-        else
-            association->note_own_without_session();
+        else if (association->address() != context->identity.address()) // a Loopback keeps no count
+            association->note_own_without_session(lane);
     };
     if (hub.runtime.in_runtime_thread())
         count();
@@ -82,12 +86,12 @@ void HubTransport::send(const Destination& to, const ClusterMessage& message) no
 TellResult HubTransport::tell(const Address& to, const Tell& tell) {
     transport::Hub* const hub = impl_->hub_of(to);
     const auto association = hub ? hub->table().get(to) : nullptr;
+    if (is_own_tell(tell.target_path, tell)) [[unlikely]]
+        return association ? tell_as_own(*hub, association, tell) : TellResult::NoRoute;
     if (!association) {
         impl_->counters.tells_refused_no_route.add();
         return TellResult::NoRoute;
     }
-    if (is_own_tell(tell.target_path, tell)) [[unlikely]]
-        return tell_as_own(*hub, association, tell);
     return association->tells().tell(tell);
 }
 

@@ -149,7 +149,8 @@ constexpr MetricRow transport_metrics[] = {
     {{"transport.sessions.ended"}, Kind::Counter, "outbound sessions that ended with unconfirmed tells"},
     {{"transport.sessions.own_tells_dropped"},
      Kind::Counter,
-     "muster's own messages that were unconfirmed when a node stopped, restarted or was removed"},
+     "muster's own messages, such as reports and leases, that were unconfirmed or unsent when they were "
+     "dropped"},
     {{"transport.sessions.refused"},
      Kind::Counter,
      "resumes that were stale, repeated, from another incarnation or over the limit, and segments without a "

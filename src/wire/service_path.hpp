@@ -21,6 +21,9 @@ inline constexpr std::string_view activity_path = "/temp/ask/muster/activity";
 /// Every node answers an ask to this path with RecentDownings::encode().
 inline constexpr std::string_view downings_path = "/temp/ask/muster/downings";
 
+/// The requests of operators and hosts about an entity type go to this prefix and its name.
+inline constexpr std::string_view entity_control_path_front = "/temp/ask/muster/actors/";
+
 /// All paths of the topics' service begin with this.
 inline constexpr std::string_view topic_service_path_front = "/temp/ask/muster/topic";
 

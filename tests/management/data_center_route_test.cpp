@@ -112,6 +112,28 @@ TEST_F(RebuiltSite, NewNodesWaitAndNameTheOldMembersAndTheCommand) {
     EXPECT_EQ(down(east[2]).first, 409) << "a repeated command spares the new members";
 }
 
+TEST_F(RebuiltSite, WatchingItsOutageDropsNoTellOfTheApplication) {
+    form(8);
+    int reported = 0;
+    east[0]->daemon().on_session_ended([&reported](const SessionEnd&) { ++reported; }).detach();
+    const auto poll = [this] {
+        for (const char* const route : {"problems", "versions"})
+            EXPECT_EQ(ask(east[0], get(std::string{"/cluster/"} + route)).first, 200);
+        network.run_for(5s);
+    };
+    poll();
+    cut(east, west);
+    for (const Instant end = network.now() + 100s; network.now() < end;) poll();
+
+    const Metrics& metrics = east[0]->runtime->metrics();
+    EXPECT_GT(metrics.value("transport.sessions.own_tells_dropped"), 0);
+    for (const char* const name : {"dropped.unconfirmed", "dropped.unreachable", "refused.no_route"})
+        EXPECT_EQ(metrics.value(std::string{"transport.tells."} + name), 0) << name;
+    EXPECT_EQ(east[0]->log->count("transport.session.ended") + east[0]->log->count("transport.tells.unsent"),
+              0U);
+    EXPECT_EQ(reported, 0);
+}
+
 TEST_F(RebuiltSite, ShardsWaitForTheCommandAndTheRemovalsSettleAfterTheMargin) {
     form(3);
     kill(west);

@@ -146,7 +146,7 @@ TEST_F(WatchedActors, ANoticeThatIsLostWithItsSessionIsRepeated) {
     cut(0, 1);
     actor.end();
     EXPECT_EQ(fates_after(40s), ActorFates{});
-    EXPECT_GT(metric(1, "transport.tells.dropped.unconfirmed"), 0);
+    EXPECT_GT(metric(1, "transport.sessions.own_tells_dropped"), 0);
     world.heal();
     EXPECT_EQ(fates_after(30s), ActorFates{ActorFate::Ended});
 }

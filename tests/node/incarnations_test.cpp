@@ -144,7 +144,7 @@ TEST_F(LostTopicUpdate, IsRepeatedWhenItsSessionEnds) {
     world.partition({1});
     const Registration subscription = program(0).topics->subscribe("news", discard_tell).value();
     world.reset_connections(0, 1);
-    ASSERT_TRUE(world.run_until([&] { return metric(0, "transport.tells.dropped.unconfirmed") > 0; }, 10s));
+    ASSERT_TRUE(world.run_until([&] { return metric(0, "transport.sessions.own_tells_dropped") > 0; }, 10s));
     world.heal();
     EXPECT_TRUE(world.run_until([&] { return program(1).topics->subscribing_nodes("news") == 1; }, 5s));
 }

@@ -151,7 +151,7 @@ TEST_F(Sinks, AReasonThatIsLostWithItsSessionIsRepeated) {
     watch(worker(1));
     cut(0, 1);
     EXPECT_TRUE(life.end("lost once"));
-    ASSERT_TRUE(world.run_until([&] { return metric(1, "transport.tells.dropped.unconfirmed") > 0; }, 90s));
+    ASSERT_TRUE(world.run_until([&] { return metric(1, "transport.sessions.own_tells_dropped") > 0; }, 90s));
     world.heal();
     ASSERT_TRUE(world.run_until([&] { return !notices.empty(); }));
     EXPECT_EQ(notices, (Notices{{ActorFate::Ended, "lost once"}}));

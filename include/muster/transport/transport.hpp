@@ -191,6 +191,7 @@ struct SessionEnd {
     Reason reason{};
     /// Tells that may not have been delivered. They are not sent again. They count in
     /// transport.tells.dropped.unconfirmed, or in the counter of their cause if the session never began.
+    /// muster's own messages are not among them. If only those were lost, a TransportHandler may get a 0.
     std::uint64_t unconfirmed = 0;
 };
 std::string_view to_string(SessionEnd::Reason reason) noexcept;

@@ -3,7 +3,7 @@
 
 #include "forwarding.hpp"
 #include "outlet.hpp"
-#include "wire/service_path.hpp"
+#include "wire/report_paths.hpp"
 #include <exception>
 
 namespace muster {
@@ -60,6 +60,8 @@ TellResult Responder::State::reply(Tell answer) const {
     answer.target_path = ask_path;
     answer.sender_path = own_path.empty() ? std::nullopt : std::optional<std::string_view>{own_path};
     answer.ask = {};
+    if (is_report(answer)) [[unlikely]]
+        port->count_answered_report();
     return port->replies->send(node(), answer, {}, peer ? &*peer : nullptr);
 }
 

@@ -17,8 +17,12 @@ class SessionObservers {
 public:
     using Callback = std::function<void(const SessionEnd&)>;
 
-    Registration add(Callback callback) {
+    /// A session that has lost only muster's own messages concerns only the library's services.
+    enum class For : std::uint8_t { Application, Service };
+
+    Registration add(Callback callback, For whom = For::Application) {
         auto added = std::make_shared<Observer>(std::move(callback));
+        added->whom = whom;
         Observers before;
         const std::scoped_lock lock{mutex_};
         if (sweep_.is_reached(observers_.size())) before = observers_; // destroyed after the lock
@@ -31,7 +35,8 @@ public:
         const Observers current = observers_;
         lock.unlock();
         for (const auto& observer : current)
-            if (!observer->is_over) observer->callback(end);
+            if (!observer->is_over && (end.unconfirmed != 0 || observer->whom == For::Service))
+                observer->callback(end);
     }
 
 private:
@@ -39,6 +44,7 @@ private:
         explicit Observer(Callback call) : callback(std::move(call)) {}
         void end() noexcept override { is_over = true; }
         Callback callback;
+        For whom = For::Application;
         std::atomic<bool> is_over{false};
     };
     using Observers = std::vector<std::shared_ptr<Observer>>;

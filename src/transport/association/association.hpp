@@ -78,7 +78,9 @@ public:
         outgoing_.session.mark_tells(report, address_, lane,
                                      link ? link->link().about().last_received : Instant::min());
     }
-    void note_own_without_session() noexcept { outgoing_.session.note_own_without_session(); }
+    void note_own_without_session(wire::Lane lane) noexcept {
+        outgoing_.session.note_own_without_session(lane);
+    }
     /// Answers NoRoute from now on; run() flushes and ends.
     void shut_down();
     /// Drops what a shutdown has left.

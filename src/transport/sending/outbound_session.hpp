@@ -57,10 +57,13 @@ public:
     void mark_tells(const std::shared_ptr<FlushReport>& report, const Address& peer, wire::Lane lane,
                     Instant heard_at);
     /// One of muster's own messages was queued, and no SessionAccount counts it.
-    void note_own_without_session() noexcept { own_without_session_ += exists() ? 0 : 1; }
+    void note_own_without_session(wire::Lane lane) noexcept {
+        own_without_session_[lane] += exists() ? 0 : 1;
+    }
     /// Queued tells were given up while there was no session. `tells` includes muster's own, and the others
-    /// are reported.
-    void note_dropped_without_session(const Address& peer, SessionEnd::Reason reason, std::uint64_t tells);
+    /// are reported. Returns their number.
+    std::uint64_t note_dropped_without_session(const Address& peer, SessionEnd::Reason reason,
+                                               std::uint64_t tells);
     /// Only the report, for tells of the application.
     void report_unsent(const Address& peer, SessionEnd::Reason reason, std::uint64_t tells);
 
@@ -117,11 +120,11 @@ private:
     std::shared_ptr<SessionAccount> account_; ///< while the session exists()
     bool attached_ = false;
     bool progressed_ = false;
-    bool awaits_tells_sent_ = false;        ///< the peer, on this connection
-    bool has_leaving_member_ = false;       ///< an optional would take a word more in each idle association
-    std::uint32_t own_without_session_ = 0; ///< never more than the queues hold
-    Duration waited_{};                     ///< with tells, since the last progress
-    Instant checked_at_ = Instant::min();   ///< the minimum if no check has found tells since then
+    bool awaits_tells_sent_ = false;  ///< the peer, on this connection
+    bool has_leaving_member_ = false; ///< an optional would take a word more in each idle association
+    wire::PerLane<std::uint32_t> own_without_session_; ///< never more than the queues hold
+    Duration waited_{};                                ///< with tells, since the last progress
+    Instant checked_at_ = Instant::min();              ///< the minimum if no check has found tells since then
     /// The member to which tells are refused until it has a successor. Tells to a non-member are refused only
     /// while its connection lasts, because nobody would announce its successor.
     Uid leaving_member_{};

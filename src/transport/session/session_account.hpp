@@ -26,8 +26,8 @@ public:
         std::uint64_t own = 0;
     };
 
-    /// A message of muster's own protocols was queued.
-    void add_own(wire::Lane lane) noexcept { ++lanes_[lane].own; }
+    /// Messages of muster's own protocols were queued.
+    void add_own(wire::Lane lane, std::uint64_t tells = 1) noexcept { lanes_[lane].own += tells; }
     /// The lane's queue is empty, and all its `sent` tells are confirmed.
     void settle(wire::Lane lane, std::uint64_t sent) noexcept { lanes_[lane] = {.settled = sent}; }
     /// The queues have marked what they hold.

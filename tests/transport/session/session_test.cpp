@@ -236,12 +236,41 @@ TEST_F(Sessions, DoNotSetOwnTellsThatStayQueuedAgainstALoss) {
     expect_end(Reason::Restarted, 3);
 }
 
-TEST_F(Sessions, ReportTheLossOfOwnTellsAtATimeout) {
+TEST_F(Sessions, ReportATimeoutWithOnlyOwnTellsButCountAndLogNoneAsTheApplications) {
     use_all_lanes();
     cut();
     tell_own();
+    network.run_for(68s);
+    EXPECT_THAT(a.handler.sessions_ended,
+                testing::ElementsAre(testing::FieldsAre(testing::_, Reason::TimedOut, 0U)));
+    EXPECT_EQ(a.metric("transport.tells.dropped.unconfirmed"), 0);
+    EXPECT_EQ(a.metric("transport.sessions.own_tells_dropped"), 4);
+    EXPECT_EQ(log->count("transport.session.ended"), 0U);
+}
+
+TEST_F(Sessions, ReportOnlyTheApplicationsTellsAtATimeout) {
+    use_all_lanes();
+    cut();
+    tell_own();
+    a.runtime->post([this] {
+        const std::string large(5000, 'x');
+        const Tell report{.target_path = "/temp/ask/8",
+                          .payload = std::as_bytes(std::span{large}),
+                          .sender_path = "/temp/ask/muster/activity"};
+        EXPECT_EQ(a.transport->tell(b.address(), report), TellResult::Queued);
+    });
+    tell(a, "/x");
     network.run_for(58s);
-    expect_end(Reason::TimedOut, 4);
+    expect_end(Reason::TimedOut, 1);
+}
+
+TEST_F(Sessions, ThatNeverBeginCountOnlyTheApplicationsTells) {
+    cut();
+    tell_own();
+    tell(a, "/x");
+    ASSERT_TRUE(within(200s, [&] { return !a.handler.sessions_ended.empty(); }));
+    EXPECT_EQ(a.metric("transport.tells.dropped.unreachable"), 1);
+    EXPECT_EQ(a.metric("transport.sessions.own_tells_dropped"), 4);
 }
 
 TEST_F(Sessions, DeliverNothingOfAQuarantinedSender) {

@@ -189,7 +189,7 @@ void ActorContext::count_start() const {
 }
 
 std::string control_path_of(std::string_view type) {
-    return std::string{service_path_front}.append("actors/").append(type);
+    return std::string{entity_control_path_front}.append(type);
 }
 
 Error error_of_thrown(const std::exception_ptr& thrown) {
