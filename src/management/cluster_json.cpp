@@ -36,8 +36,13 @@ json::object overview(const MembershipState& state, const std::optional<UniqueAd
     json::object about;
     about["selfNode"] = text_of(state.self);
     json::array unreachable;
-    for (const auto& [subject, observers] : state.latest().reachability().observers_by_unreachable())
+    std::set<UniqueAddress> unobserved = members_in_outages(state);
+    for (const auto& [subject, observers] : state.latest().reachability().observers_by_unreachable()) {
         unreachable.push_back(json::object{{"node", text_of(subject)}, {"observedBy", texts_of(observers)}});
+        unobserved.erase(subject);
+    }
+    for (const UniqueAddress& node : unobserved)
+        unreachable.push_back(json::object{{"node", text_of(node)}, {"observedBy", json::array{}}});
     about["unreachable"] = std::move(unreachable);
     if (leader) about["leader"] = text_of(*leader);
     const Member* oldest = nullptr;

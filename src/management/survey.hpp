@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Survey: a route whose reply is made of one report from each member.
+#include "cluster/core/data_center_outage.hpp"
 #include "cluster/state/credibility.hpp"
 #include "routes.hpp"
 #include <optional>
@@ -37,9 +38,12 @@ private:
     void ask_members(ClusterDaemonHandle& daemon) {
         const DaemonSnapshot cluster = daemon.snapshot();
         self_ = cluster.self().address();
+        const std::set<UniqueAddress> out = members_in_outages(*cluster.state);
         for (const Member& member : cluster.members()) {
             reports_.push_back({member, std::nullopt});
-            if (is_credibly_accused(*cluster.state, member.unique_address())) continue;
+            if (out.contains(member.unique_address()) ||
+                is_credibly_accused(*cluster.state, member.unique_address()))
+                continue;
             ++missing_;
             daemon.async_ask(
                 member.address(), {.target_path = path_, .priority = true}, report_timeout,

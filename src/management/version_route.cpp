@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// GET /cluster/versions: each member's muster version and application version.
 #include "base/utf8.hpp"
+#include "cluster/core/data_center_outage.hpp"
 #include "cluster/state/credibility.hpp"
 #include "routes.hpp"
 #include "wire/service_path.hpp"
@@ -33,9 +34,10 @@ private:
         const auto state = daemon_.snapshot().state;
         std::erase_if(known_, [&](const auto& one) { return !state->latest().has_member(one.first); });
         known_[state->self] = version();
+        const std::set<UniqueAddress> out = members_in_outages(*state);
         for (const Member& member : state->members()) {
             const UniqueAddress& node = member.unique_address();
-            if (known_.contains(node) || is_credibly_accused(*state, node)) continue;
+            if (known_.contains(node) || out.contains(node) || is_credibly_accused(*state, node)) continue;
             ++missing_;
             daemon_.async_ask(node.address(), {.target_path = version_path, .priority = true},
                               version_timeout, [weak = weak_from_this(), node](const result<Answer>& reply) {

@@ -134,6 +134,33 @@ TEST_F(RebuiltSite, WatchingItsOutageDropsNoTellOfTheApplication) {
     EXPECT_EQ(reported, 0);
 }
 
+TEST_F(RebuiltSite, ShowsEveryMemberAsUnreachableDuringItsOutageOnly) {
+    form(8);
+    const auto unreachable = [this](SimNode* viewer) {
+        const auto members = boost::json::parse(ask(viewer, get("/cluster/members")).second);
+        std::vector<std::string> listed;
+        for (const auto& one : members.at("unreachable").as_array())
+            listed.emplace_back(one.at("node").as_string().c_str());
+        return listed;
+    };
+    std::vector<std::string> expected;
+    expected.reserve(west.size());
+    for (const SimNode* const node : west) expected.push_back(node->address().to_string());
+
+    cut(east, west);
+    network.run_for(40s);
+    for (SimNode* const node : east)
+        EXPECT_THAT(unreachable(node), testing::UnorderedElementsAreArray(expected));
+    const std::int64_t polls = east[0]->runtime->metrics().value("node.reports.sent");
+    ask(east[0], get("/cluster/shards"));
+    EXPECT_EQ(east[0]->runtime->metrics().value("node.reports.sent") - polls, 4)
+        << "3 asks, and its own reply";
+
+    heal();
+    ASSERT_TRUE(agree_with_east(west));
+    EXPECT_THAT(unreachable(east[0]), testing::IsEmpty());
+}
+
 TEST_F(RebuiltSite, ShardsWaitForTheCommandAndTheRemovalsSettleAfterTheMargin) {
     form(3);
     kill(west);

@@ -202,6 +202,13 @@ TEST(Views, WhyNamesAWithdrawalWithBothEndsOfItsLink) {
               "converged\n  b:22 has withdrawn as a host: its link to a:1 broke; types: carts,users\n");
 }
 
+TEST(Views, AMemberOfALostDataCenterIsUnreachableWithoutAnObserver) {
+    const auto members = boost::json::parse(R"({"members":[{"node":"akka.tcp://s@b:22","status":"Up"}],
+        "unreachable":[{"node":"akka.tcp://s@b:22","observedBy":[]}]})");
+    EXPECT_THAT(members_view(members, false), HasSubstr("its data center is out"));
+    EXPECT_THAT(status_view(members, {}, false), HasSubstr("unreachable  1\n"));
+}
+
 TEST(Views, StatusListsRecentDowningsOfAConvergedCluster) {
     const auto why = boost::json::parse(R"({"converged":true,"recentDownings":[
         {"node":"akka.tcp://s@c:3","downedAt":"T3"},

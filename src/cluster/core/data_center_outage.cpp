@@ -112,6 +112,19 @@ std::vector<DataCenterOutage> data_center_outages(const MembershipState& state) 
     return outages;
 }
 
+std::set<UniqueAddress> members_in_outages(const MembershipState& state) {
+    std::set<UniqueAddress> members;
+    for (const DataCenterOutage& outage : data_center_outages(state)) {
+        const OutsideReports reports{state, outage.data_center};
+        for (const Member& member : state.latest().members())
+            if (member.data_center() == outage.data_center && member.unique_address() != state.self &&
+                (is_old_member(member) ||
+                 (!state.is_own_dc(member) && !is_known_to_run(member, state, reports))))
+                members.insert(member.unique_address());
+    }
+    return members;
+}
+
 std::optional<DataCenterOutage> outage_of_joiner(const MembershipState& state) {
     if (!joins_old_members(state)) return std::nullopt;
     return outage_of(state, state.self_data_center);

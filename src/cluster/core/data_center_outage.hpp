@@ -9,6 +9,7 @@
 #include <muster/cluster/state/membership.hpp>
 #include <muster/error.hpp>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -28,6 +29,11 @@ bool is_old_member(const Member& member) noexcept;
 
 /// In the order of their names.
 std::vector<DataCenterOutage> data_center_outages(const MembershipState& state);
+
+/// The members that operators see as out with their data center, although other data centers monitor only
+/// the oldest. A joiner or a non-voting member is left out if it is known to run, or if this node's own data
+/// center monitors it.
+std::set<UniqueAddress> members_in_outages(const MembershipState& state);
 
 /// The outage of this node's data center, if this node has never been Up and is not Down.
 std::optional<DataCenterOutage> outage_of_joiner(const MembershipState& state);

@@ -99,10 +99,10 @@ class Session {
       const {workers, loops} = await this.api.json('cluster/workers');
       showLoops(loops);
       showWorkers(workers);
-      // What the cluster waits for, and a dry run's decision, change without an event.
-      if (this.cluster && (!this.cluster.why.converged || reasons(this.cluster.members, this.cluster.why).length > 0)) {
-        this.outdate();
-      }
+      // What the cluster waits for, a dry run's decision, and the outage of a data center change without an event.
+      const {members, why} = this.cluster ?? {};
+      const isUnsettled = members && why && (!why.converged || members.unreachable.length + reasons(members, why).length > 0);
+      if (isUnsettled || this.problems?.length) this.outdate();
       this.showUpdate();
       await delay(POLL_INTERVAL_MS);
     }

@@ -107,7 +107,7 @@ function showWaits(members, why) {
   fill('why', lines.map(line => element('li', line.isAdvice ? withCommands(line.text) : line.text)));
   byId('reachability-section').hidden = members.unreachable.length === 0;
   fillTable('reachability', ['Member', 'Cannot be reached by'],
-      members.unreachable.map(one => [hostPort(one.node), listed(one.observedBy)]));
+      members.unreachable.map(one => [hostPort(one.node), listed(one.observedBy) || '(its data center is out)']));
 }
 
 /** @param {Downing[]} downings latest first */

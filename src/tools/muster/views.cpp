@@ -137,8 +137,10 @@ std::string metadata_text(const json::value& member) {
 /// Who cannot reach each node.
 std::map<std::string, std::string> observers_of(const json::value& members) {
     std::map<std::string, std::string> observers;
-    for (const json::value& one : list_at(members, "unreachable"))
-        observers[text_at(one, "node")] = addresses(list_at(one, "observedBy"));
+    for (const json::value& one : list_at(members, "unreachable")) {
+        const json::array& nodes = list_at(one, "observedBy");
+        observers[text_at(one, "node")] = nodes.empty() ? "(its data center is out)" : addresses(nodes);
+    }
     return observers;
 }
 
