@@ -29,6 +29,15 @@ protected:
         ASSERT_TRUE(
             run_until([&] { return node.snapshot().state->unreachable_addresses().size() >= count; }));
     }
+    /// Replaces the downed node on machine 0, as run_service does.
+    SimNode& rejoin_first() {
+        RemoteAdapterConfig settings = config(0);
+        settings.daemon.former_cluster = NodeInternals{*nodes[0]->node}.former_cluster();
+        nodes[0]->kill();
+        SimNode& successor = start(0, std::move(settings));
+        EXPECT_TRUE(run_until([&] { return agree(all_but(*nodes[0])); }));
+        return successor;
+    }
     std::string why(SimNode& node) { return body_of(node, "/cluster/why"); }
     std::string body_of(SimNode& node, const std::string& path, bool ready_needs_quorum = true) {
         management::ManagementOptions options = ManagedWorld::with_writes();
@@ -101,11 +110,7 @@ TEST_F(Aftermath, EveryNodeShowsADowningAndTheReturn) {
     ASSERT_TRUE(run_until([&] { return victim.stopped && agree(all_but(victim)); }));
     heal();
 
-    RemoteAdapterConfig settings = config(0);
-    settings.daemon.former_cluster = NodeInternals{*victim.node}.former_cluster();
-    victim.kill();
-    start(0, std::move(settings));
-    ASSERT_TRUE(run_until([&] { return agree(all_but(victim)); }));
+    rejoin_first();
     for (SimNode* const node : all_but(victim)) {
         const boost::json::value listed = boost::json::parse(why(*node)).at("recentDownings");
         ASSERT_EQ(listed.as_array().size(), 1U) << listed;
@@ -113,6 +118,42 @@ TEST_F(Aftermath, EveryNodeShowsADowningAndTheReturn) {
         EXPECT_LT(listed.at(0).at("downedAt").as_string(), listed.at(0).at("backAt").as_string());
     }
     EXPECT_EQ(nodes.back()->log->count("node.rejoined"), 1U);
+}
+
+TEST_F(Aftermath, ANodeThatHasDownedItselfShowsThatDecisionAfterItsRejoin) {
+    form(3);
+    cut_off_first(1);
+    ASSERT_TRUE(run_until([&] { return nodes[0]->stopped && agree(all_but(*nodes[0])); }));
+    heal();
+    const auto decisions = nodes[0]->daemon().decisions();
+    ASSERT_FALSE(decisions.empty());
+
+    SimNode& successor = rejoin_first();
+    EXPECT_EQ(successor.daemon().decisions(), decisions);
+    const boost::json::value shown = boost::json::parse(body_of(successor, "/cluster/decisions"));
+    EXPECT_EQ(shown.at("decisions").as_array().size(), decisions.size());
+}
+
+TEST_F(Aftermath, AFrozenMemberShowsTheTimeOfItsRemovalAndNotOfItsWaking) {
+    form(3);
+    nodes[0]->runtime->pause();
+    ASSERT_TRUE(run_until([&] { return agree(all_but(*nodes[0])); }));
+    const WallTime removed_by = nodes[1]->runtime->wall_now();
+    network.run_for(60s);
+    nodes[0]->runtime->resume();
+    ASSERT_TRUE(run_until([&] { return nodes[0]->stopped.has_value(); }));
+
+    const std::vector<DownedMember> listed = RecentDownings::of(rejoin_first().daemon()).list();
+    ASSERT_EQ(listed.size(), 1U);
+    EXPECT_LE(listed[0].downed_at.ms, removed_by.ms);
+    EXPECT_TRUE(listed[0].back_at.has_value());
+}
+
+TEST_F(Aftermath, AMergeKeepsTheEarlierTimeOfADowning) {
+    RecentDownings downings{nullptr};
+    downings.merge("7 0 2 akka.tcp://test@b:1\n8 9 1 akka.tcp://test@a:1\n");
+    downings.merge("5 0 1 akka.tcp://test@a:1\n8 0 2 akka.tcp://test@b:1\n");
+    EXPECT_EQ(downings.encode(), "5 9 1 akka.tcp://test@a:1\n7 0 2 akka.tcp://test@b:1\n");
 }
 
 TEST_F(Aftermath, AProcessThatWasRestartedAfterACrashShowsItsOwnDowning) {

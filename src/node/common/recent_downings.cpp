@@ -17,6 +17,14 @@ bool implies_downing(const MemberRemoved& removed, const MembershipState& before
     return !before.latest().reachability().is_reachable(removed.member.unique_address());
 }
 
+/// `node` was downed no later than this. A process that was frozen learns of it much later, but the tombstone
+/// has the leader's time of the removal.
+WallTime downed_by(const UniqueAddress& node, const MembershipState& state, WallTime now) {
+    const std::span<const Tombstone> tombstones = state.latest().tombstones();
+    const auto found = std::ranges::lower_bound(tombstones, node, {}, &Tombstone::node);
+    return found != tombstones.end() && found->node == node ? std::min(now, found->removed_at) : now;
+}
+
 } // namespace
 
 RecentDownings::RecentDownings(const FormerCluster* former) {
@@ -28,12 +36,15 @@ void RecentDownings::on_published(const MembershipState& before, const effect::P
     const MembershipState& state = *published.state;
     if (state.members().empty()) return; // a node that stops withdraws all members
 
+    for (const DownedMember& entry : list()) add(entry.node, downed_by(entry.node, state, entry.downed_at));
     for (const ClusterEvent& event : published.events) {
         const auto* const removed = std::get_if<MemberRemoved>(&event);
         const bool is_downed =
             std::holds_alternative<MemberDowned>(event) || (removed && implies_downing(*removed, before));
         // Clients come and go, and would push the hosts of entities out of the list.
-        if (is_downed && member_of(event)->is_voting()) add(member_of(event)->unique_address(), now);
+        if (is_downed && member_of(event)->is_voting())
+            add(member_of(event)->unique_address(),
+                downed_by(member_of(event)->unique_address(), state, now));
         if (!std::holds_alternative<MemberUp>(event)) continue;
 
         const UniqueAddress& node = member_of(event)->unique_address();
@@ -52,7 +63,12 @@ void RecentDownings::add(const UniqueAddress& node, WallTime now) {
 
 void RecentDownings::insert(DownedMember entry) {
     const std::scoped_lock lock{mutex_};
-    if (std::ranges::count(entries_, entry.node, &DownedMember::node) != 0) return;
+    if (const auto known = std::ranges::find(entries_, entry.node, &DownedMember::node);
+        known != entries_.end()) {
+        if (known->downed_at <= entry.downed_at) return;
+        if (known->back_at) entry.back_at = known->back_at;
+        entries_.erase(known);
+    }
     const auto later = std::ranges::upper_bound(entries_, entry.downed_at, {}, &DownedMember::downed_at);
     entries_.insert(later, std::move(entry));
     if (entries_.size() > entries_max) entries_.erase(entries_.begin());

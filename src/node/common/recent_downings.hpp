@@ -38,14 +38,14 @@ public:
     /// successor has become Up.
     void on_published(const MembershipState& before, const effect::Publish& published, WallTime now,
                       Logger& log);
-    /// Does nothing for an incarnation that is listed already.
+    /// An incarnation that is listed already keeps the earlier of the two times.
     void add(const UniqueAddress& node, WallTime now);
     /// Oldest first, and including the entries that are older than `shown_for`.
     std::vector<DownedMember> list() const;
 
     /// One line for each entry: the two times in milliseconds (0 if it is not back), the uid and the address.
     std::string encode() const;
-    /// Adds the entries of another node that this list lacks, up to the first malformed one.
+    /// Adds the entries of another node as add() does, up to the first malformed one.
     void merge(std::string_view encoded);
 
 private:

@@ -29,8 +29,8 @@ void MemberWorkload::meet(const Fault& fault) {
 void MemberWorkload::check_end(std::size_t node) {
     if (is_finished_ || world_[node].end != End::Stopped || leavers_.contains(node)) return;
     const auto decisions = world_[node].daemon().decisions();
-    if (!decisions.empty() && decisions.back()->trigger == SbrTrigger::NoQuorum &&
-        majority_.reaches_quorum(node))
+    if (!decisions.empty() && decisions.back()->self == world_[node].daemon().unique_address() &&
+        decisions.back()->trigger == SbrTrigger::NoQuorum && majority_.reaches_quorum(node))
         world_.checker().report("quorum-missed",
                                 fmt::format("node {} reaches a majority, but has decided: {}", node,
                                             decisions.back()->verdict.rule));
