@@ -117,7 +117,7 @@ void add_node_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle&
     // The page holds no data, so it needs no token. Its script reads the other routes.
     router.add({Method::Get, "/", Permission::Open, "The status page", "text/html", {}, serve_status_page});
     get("/cluster/why", "Why the cluster has not converged, or why this node is in no cluster", "Why",
-        why_handler(runtime, daemon));
+        why_handler(runtime, daemon, options.access.writes));
     get("/cluster/decisions", "The resolver's latest decisions, oldest first", "Decisions",
         [&daemon](const Request&, const std::string&, Responder answer) {
             answer(json_response(decisions_json(daemon)));

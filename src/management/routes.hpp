@@ -24,7 +24,7 @@ void add_node_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle&
                      const ManagementOptions& options, const Access& access);
 
 /// /cluster/why.
-Route::Handler why_handler(net::Runtime& runtime, ClusterDaemonHandle& daemon);
+Route::Handler why_handler(net::Runtime& runtime, ClusterDaemonHandle& daemon, bool has_writes);
 /// /cluster/activity.
 void add_activity_route(Router& router, net::Runtime& runtime, ClusterDaemonHandle& daemon, Access& access);
 /// /cluster/shards.

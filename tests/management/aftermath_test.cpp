@@ -17,10 +17,18 @@ using ::testing::Not;
 
 class Aftermath : public ::testing::Test, protected World {
 protected:
-    void form(std::size_t count) {
-        start_all(count);
+    void form(std::size_t count, const std::function<void(DaemonConfig&)>& change = {}) {
+        for (std::size_t host = 0; host < count; ++host) add_host();
+        for (std::size_t host = 0; host < count; ++host) {
+            RemoteAdapterConfig settings = config(host);
+            if (change) change(settings.daemon);
+            start(host, std::move(settings));
+        }
         ASSERT_TRUE(run_until([&] { return agree(all()); }));
         network.run_for(5s);
+    }
+    std::string command_for(std::size_t host) const {
+        return "`muster down " + address_of(host).host_port() + '`';
     }
     void cut_off_first(std::ptrdiff_t count) {
         cut({hosts.begin(), hosts.begin() + count}, {hosts.begin() + count, hosts.end()});
@@ -58,6 +66,29 @@ TEST_F(Aftermath, OnlyTheMajorityAdvisesToDownTheOtherSide) {
     EXPECT_THAT(why(*nodes[0]),
                 AllOf(HasSubstr("no majority: this side has 1 of 3"), Not(HasSubstr("must be downed"))));
     EXPECT_THAT(why(*nodes[1]), AllOf(HasSubstr("must be downed"), Not(HasSubstr("no majority:"))));
+    for (const std::size_t node : {0, 1}) EXPECT_THAT(why(*nodes[node]), Not(HasSubstr("command")));
+}
+
+TEST_F(Aftermath, WithoutAResolverEveryLostMemberHasACommandAndAMinorityIsWarned) {
+    form(3, [](DaemonConfig& daemon) { daemon.sbr.reset(); });
+    cut_off_first(1);
+    await_unreachable(*nodes[0], 2);
+    await_unreachable(*nodes[1], 1);
+    EXPECT_THAT(why(*nodes[0]), AllOf(HasSubstr("two clusters can result"), HasSubstr(command_for(1)),
+                                      HasSubstr(command_for(2))));
+    EXPECT_THAT(why(*nodes[1]), HasSubstr(command_for(0) + "; a command needs write access, so pass"));
+}
+
+TEST_F(Aftermath, ADryRunGivesTheCommandAndAReadOnlyPortSaysThatItCannotTakeIt) {
+    form(3, [](DaemonConfig& daemon) { daemon.sbr.value().dry_run = true; });
+    cut_off_first(1);
+    await_unreachable(*nodes[1], 1);
+    const auto server =
+        management::ManagementServer::start(*nodes[1]->runtime, nodes[1]->daemon(), {}).value();
+    const HttpClient client(*this, nodes[1]->host, server.local(), get("/cluster/why"));
+    ASSERT_TRUE(run_until([&] { return client.closed(); }));
+    EXPECT_THAT(std::string{boost::json::parse(client.body()).at("report").as_string()},
+                AllOf(HasSubstr(command_for(0)), HasSubstr("--management-writes")));
 }
 
 TEST_F(Aftermath, AHalfIsNoMajority) {

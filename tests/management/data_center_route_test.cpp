@@ -102,6 +102,8 @@ TEST_F(RebuiltSite, NewNodesWaitAndNameTheOldMembersAndTheCommand) {
     for (SimNode* const node : {east[0], fresh[0]}) {
         const auto why = boost::json::parse(ask(node, get("/cluster/why")).second);
         EXPECT_THAT(std::string{why.at("dataCenterOutages").at(0).at("advice").as_string()}, advice);
+        EXPECT_THAT(std::string{why.at("dataCenterOutages").at(0).at("advice").as_string()},
+                    testing::HasSubstr("needs write access"));
         EXPECT_FALSE(why.as_object().contains("resolverWaitsFor"));
     }
     EXPECT_EQ(ask(east[0], get("/ready")).first, 200);

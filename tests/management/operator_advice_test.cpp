@@ -123,11 +123,15 @@ TEST_F(OperatorAdvice, CountsDownToALongFailoverAfterOfASilentMember) {
     EXPECT_EQ(world[0].daemon().decisions().at(0)->trigger, SbrTrigger::Early);
 }
 
-TEST_F(OperatorAdvice, GivesTheCommandForAMemberThatMustBeDowned) {
+TEST_F(OperatorAdvice, GivesNoCommandWhileTheResolverIsAboutToAct) {
     silence_one_of_three(15s);
-    run_for(2s);
-    EXPECT_THAT(report_of(world[0]).leader_waits_for,
-                ::testing::Contains(HasSubstr("`muster down " + world.address_of(2).host_port() + '`')));
+    for (int second = 0; second < 14; ++second) {
+        run_for(1s);
+        for (const std::size_t node : {0, 1})
+            ASSERT_THAT(report_of(world[node]).to_string(),
+                        AllOf(HasSubstr("must be downed"), Not(HasSubstr("muster down"))))
+                << second;
+    }
 }
 
 } // namespace

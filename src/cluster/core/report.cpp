@@ -110,12 +110,10 @@ void advise_on_unreachable(ConvergenceReport& r, const MembershipState& state) {
     if (voters.all != 0 && 2 * voters.confirming <= voters.all)
         r.leader_waits_for.push_back("most voting members have yet to confirm this view; until then, " +
                                      caution);
+    std::vector<UniqueAddress> blocking;
     for (const UnreachableReport& u : r.unreachable)
-        if (u.blocks)
-            r.leader_waits_for.push_back(
-                short_name(u.node) +
-                " must be downed or become reachable; if its process is off, run `muster down " +
-                short_name(u.node) + '`');
+        if (u.blocks) blocking.push_back(u.node);
+    r.leader_waits_for.push_back(listed(blocking, short_name) + " must be downed or become reachable");
 }
 
 } // namespace

@@ -160,7 +160,7 @@ function reasons(members, why) {
     blocking.length > 0 ? `Unreachable, and neither back nor downed yet: ${listed(blocking)}` : '',
     why.resolverWaitsFor ? why.resolverWaitsFor[0].toUpperCase() + why.resolverWaitsFor.slice(1) : '',
     why.notSeen.length > 0 ? `Yet to confirm the latest state: ${listed(why.notSeen)}` : '',
-  ], why.leaderWaitsFor.slice(0, NAMES_LISTED_MAX).map(sentence => `Leader: ${sentence}`));
+  ], why.leaderWaitsFor.map(sentence => `Leader: ${sentence}`));
 }
 
 /** @param {Problem[]} problems @returns {string} their causes in a few words, or nothing */

@@ -240,6 +240,7 @@ std::string why_view(const json::value& why, bool coloured) {
     for (const json::value& one : list_at(why, "hostObstacles"))
         add("this node takes no shards", text_of(one));
     for (const json::value& one : list_at(why, "leaderWaitsFor")) add("the leader waits", text_of(one));
+    for (const json::value& one : list_at(why, "dataCenterOutages")) add("outage", text_at(one, "advice"));
     add("the resolver waits", text_at(why, "resolverWaitsFor"));
     add("the bootstrap waits", text_at(why, "bootstrapWaitsFor"));
     for (const json::value& hold : list_at(why, "bootstrapHolds")) {

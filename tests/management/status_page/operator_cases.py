@@ -57,15 +57,16 @@ def counts_down_to_the_early_verdict_on_a_frozen_member(nodes, folder):
     with Page(folder, nodes.url(leader)) as page:
         page.shows('summary', 'Converged', '3 of 3')
         started[frozen].signal(signal.SIGSTOP)
-        page.shows('why', 'decides in', f'muster down {nodes.addresses[frozen]}')
+        page.shows('why', 'decides in', nodes.addresses[frozen])
         page.shows('problems', 'No reply', nodes.addresses[frozen])
         page.screenshot('frozen-member')
         assert_same_problems(page, nodes, leader)
-        assert f'muster down {nodes.addresses[frozen]}' in nodes.muster(leader, 'why')
+        assert 'muster down' not in nodes.muster(leader, 'why')
 
         countdown = []
 
         def note_countdown(why):
+            assert 'muster down' not in why, why
             countdown.extend(re.findall(r'decides in (\d+) s(.*)', why))
             return not why
 
