@@ -19,14 +19,76 @@ function element(tag, content, classes = '') {
 }
 
 /**
- * Keeps unchanged content, and with it the reader's text selection.
+ * Pairs new nodes with the old ones that show the same thing: those with the same text, or else with the same first
+ * cells. What is left pairs in order, except for a row, a command or an option, which never turns into another.
+ * @param {Node[]} old @param {Node[]} fresh @returns {Map<Node, Node>} the old node of each new one
+ */
+function counterparts(old, fresh) {
+  const leading = (/** @type {number} */ count) => (/** @type {Node} */ node) =>
+    JSON.stringify([...node.childNodes].slice(0, count).map(child => child.textContent));
+  const inOrder = (/** @type {Node} */ node) => ['TR', 'CODE', 'OPTION'].includes(node.nodeName) ? node.textContent : '';
+  const pairs = new Map();
+  const unpaired = new Set(old);
+  for (const key of [(/** @type {Node} */ node) => node.textContent, leading(3), leading(2), leading(1), inOrder]) {
+    const byKey = new Map();
+    for (const node of [...unpaired].reverse()) {
+      const name = `${node.nodeName} ${key(node)}`;
+      (byKey.get(name) ?? byKey.set(name, []).get(name)).push(node);
+    }
+    for (const node of fresh) {
+      const found = !pairs.has(node) && byKey.get(`${node.nodeName} ${key(node)}`)?.pop();
+      if (unpaired.delete(found)) pairs.set(node, found);
+    }
+  }
+  return pairs;
+}
+
+/**
+ * Replaces only the words between the common beginning and the common end.
+ * @param {Text} node @param {string} text
+ */
+function patchText(node, text) {
+  const [before, after] = [node.data, text].map(whole => whole.split(/(?<=\s)|(?=\s)/));
+  let start = 0;
+  for (; before.length > 0 && before[0] === after[0]; after.shift()) start += before.shift()?.length ?? 0;
+  for (; before.length > 0 && before.at(-1) === after.at(-1); after.pop()) before.pop();
+  node.replaceData(start, before.join('').length, after.join(''));
+}
+
+/** @param {Node} node @param {Node} fresh of the same kind @returns {Node} `node`, which now equals `fresh` */
+function patch(node, fresh) {
+  if (node.isEqualNode(fresh)) return node;
+  if (node instanceof Element && fresh instanceof Element) {
+    for (const name of node.getAttributeNames()) if (!fresh.hasAttribute(name)) node.removeAttribute(name);
+    for (const {name, value} of fresh.attributes) node.setAttribute(name, value);
+    patchChildren(node, [...fresh.childNodes]);
+  } else {
+    patchText(/** @type {Text} */ (node), fresh.textContent ?? '');
+  }
+  return node;
+}
+
+/** @param {Element} parent @param {Node[]} children */
+function patchChildren(parent, children) {
+  const pairs = counterparts([...parent.childNodes], children);
+  const wanted = new Set(children.map(child => patch(pairs.get(child) ?? child, child)));
+  for (const old of [...parent.childNodes]) if (!wanted.has(old)) old.remove();
+  let next = parent.firstChild;
+  for (const node of wanted) {
+    // A node that is moved loses its selection, so the others move around a selected one.
+    const stays = node === next || (node.parentNode === parent && getSelection()?.containsNode(node, true) &&
+        next && next.compareDocumentPosition(node) & Node.DOCUMENT_POSITION_FOLLOWING);
+    if (stays) next = node.nextSibling;
+    else parent.insertBefore(node, next);
+  }
+}
+
+/**
+ * Changes only what differs, so that the reader's selection outlasts a change beside it.
  * @param {string} id @param {Node[]} children
  */
 function fill(id, children) {
-  const old = byId(id).childNodes;
-  if (old.length !== children.length || children.some((child, i) => !child.isEqualNode(old[i]))) {
-    byId(id).replaceChildren(...children);
-  }
+  patchChildren(byId(id), children);
 }
 
 /** @param {Cell} cell @returns {HTMLElement} */
