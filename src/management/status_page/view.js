@@ -91,17 +91,20 @@ function fill(id, children) {
   patchChildren(byId(id), children);
 }
 
-/** @param {Cell} cell @returns {HTMLElement} */
-function tableCell(cell) {
-  if (typeof cell === 'number') return element('td', cell.toLocaleString('en'), 'number');
-  return typeof cell === 'string' ? element('td', cell) : element('td', cell.text, cell.classes);
+/** @param {Cell} cell @param {string} heading which a narrow window shows in the cell @returns {HTMLElement} */
+function tableCell(cell, heading) {
+  const {text, classes} = typeof cell === 'object' ? cell :
+      {text: cell.toLocaleString('en'), classes: typeof cell === 'number' ? 'number' : ''};
+  const made = element('td', text, classes);
+  if (heading && made.textContent) made.dataset.heading = heading;
+  return made;
 }
 
 /** @param {string} id @param {string[]} headings @param {Cell[][]} rows */
 function fillTable(id, headings, rows, whenEmpty = 'None') {
   if (rows.length === 0) return fill(id, [element('tbody', [element('tr', [element('td', whenEmpty, 'muted')])])]);
   const head = headings.map((text, i) => element('th', text, typeof rows[0][i] === 'number' ? 'number' : ''));
-  const body = rows.map(row => element('tr', row.map(tableCell)));
+  const body = rows.map(row => element('tr', row.map((cell, i) => tableCell(cell, headings[i]))));
   fill(id, [element('thead', [element('tr', head)]), element('tbody', body)]);
 }
 
