@@ -4,9 +4,12 @@ import json
 import pathlib
 import subprocess
 import time
+import urllib.request
 
 import muster_process as mp
 from browser import Browser
+
+NODES_MAX = 8
 
 
 class Page:
@@ -64,6 +67,19 @@ class Page:
     def count(self, selector):
         return self.browser.evaluate(f'document.querySelectorAll({json.dumps(selector)}).length')
 
+    def select(self, selector, text):
+        """Selects the first `text` inside `selector`, as a reader does before a copy."""
+        self.browser.evaluate(f'''(text => {{
+            const root = document.querySelector({json.dumps(selector)});
+            const nodes = document.createTreeWalker(root, NodeFilter.SHOW_TEXT);
+            while (nodes.nextNode() && !nodes.currentNode.data.includes(text));
+            const node = nodes.currentNode, at = node.data.indexOf(text);
+            getSelection().setBaseAndExtent(node, at, node, at + text.length);
+        }})({json.dumps(text)})''')
+
+    def selection(self):
+        return self.browser.evaluate('String(getSelection())')
+
     def requests(self):
         prefix = 'asks for '
         return [line[len(prefix):] for line in self.browser.complaints if line.startswith(prefix)]
@@ -79,19 +95,28 @@ class Nodes:
     def __init__(self, program, application):
         self.program = program
         self.application = application
-        ports = mp.free_ports(6)
+        ports = mp.free_ports(2 * NODES_MAX)
         self.addresses = [f'127.0.0.1:{port}' for port in ports[:3]]
-        self.management = [f'127.0.0.1:{port}' for port in ports[3:]]
+        self.spare = [f'127.0.0.1:{port}' for port in ports[3:NODES_MAX]]
+        self.management = [f'127.0.0.1:{port}' for port in ports[NODES_MAX:]]
 
-    def start(self, index, *flags, program=None, cluster='shop'):
+    def use_all(self):
+        """Makes room for NODES_MAX nodes."""
+        self.addresses += self.spare
+
+    def start(self, index, *flags, program=None, cluster='shop', stderr=None):
         node = mp.Node([program or self.program, '--cluster', cluster, '--listen', self.addresses[index],
                         '--seed', self.addresses[0], '--management-listen', self.management[index],
-                        *flags], name=self.addresses[index])
+                        *flags], name=self.addresses[index], stderr=stderr)
         node.wait_event('listening')
         return node
 
     def url(self, index):
         return f'http://{self.management[index]}/'
+
+    def get(self, index, route):
+        with urllib.request.urlopen(self.url(index) + route, timeout=30) as reply:
+            return reply.read().decode()
 
     def muster(self, index, *arguments):
         """What the command prints that is built beside muster-node."""

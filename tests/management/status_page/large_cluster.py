@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Serves the status page with the replies of a made-up cluster of 300 members, whose names contain markup."""
 import contextlib
+import copy
 import http.server
 import json
 import threading
@@ -51,6 +52,7 @@ class LargeCluster:
     """A context manager that yields the page's URL."""
 
     def __init__(self, html, policy):
+        self.replies = replies = copy.deepcopy(REPLIES)  # a test may change them
         self.closed = closed = threading.Event()
 
         class Handler(http.server.BaseHTTPRequestHandler):
@@ -66,16 +68,17 @@ class LargeCluster:
                 if self.path == '/cluster/domain-events':
                     closed.wait()
                 else:
-                    self.wfile.write(html if self.path == '/' else json.dumps(REPLIES.get(self.path, '')).encode())
+                    self.wfile.write(html if self.path == '/' else json.dumps(replies.get(self.path, '')).encode())
 
             def log_message(self, *_):
                 pass
 
         self.server = http.server.ThreadingHTTPServer(('127.0.0.1', 0), Handler)
+        self.url = f'http://127.0.0.1:{self.server.server_port}/'
 
     def __enter__(self):
         threading.Thread(target=self.server.serve_forever, daemon=True).start()
-        return f'http://127.0.0.1:{self.server.server_port}/'
+        return self.url
 
     def __exit__(self, *_):
         self.closed.set()

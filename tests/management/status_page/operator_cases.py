@@ -103,6 +103,82 @@ def shows_the_outage_of_a_data_center(nodes, folder):
         assert_same_problems(page, nodes, 0)
 
 
+def shows_every_member_of_a_lost_site_as_out_and_drops_no_tell(nodes, folder):
+    nodes.use_all()
+    log = folder / 'viewer.log'
+    with log.open('w') as file:
+        nodes.start(0, '--dc', 'west', '--session-timeout', '10s', stderr=file)
+    east = [nodes.start(i, '--dc', 'east') for i in range(1, 8)]  # the viewer monitors five of them
+
+    def total(name):
+        return sum(map(float, re.findall(rf'^muster_{name}\S* (\S+)$', nodes.get(0, 'metrics'), re.MULTILINE)))
+
+    with Page(folder, nodes.url(0)) as page:
+        page.shows('summary', '8 of 8')
+        for node in east:
+            node.signal(signal.SIGSTOP)
+        page.shows('problems', 'Outage', 'needs write access', '--management-writes')
+        page.shows('summary', '1 of 8')
+        page.screenshot('lost-site')
+        assert (page.count('#members .bad'), page.count('#members .good')) == (7, 1)
+        assert re.search(r'^unreachable +7$', nodes.muster(0, 'status'), re.MULTILINE)
+
+        def has_dropped_its_polls(_):
+            assert page.count('#rates .bad') == total('transport_tells_dropped') == 0
+            return total('transport_sessions_own_tells_dropped') >= 7
+
+        page.wait_until('rates', has_dropped_its_polls, 'past the timeout of the sessions')
+        assert not re.search(r'transport\.(session\.ended|tells\.unsent)', log.read_text())
+
+
+def shows_when_a_frozen_member_was_downed(nodes, folder):
+    started = [nodes.start(i) for i in range(3)]
+    with Page(folder, nodes.url(0)) as page:
+        page.shows('summary', 'Converged', '3 of 3')
+        started[2].signal(signal.SIGSTOP)
+        page.shows('summary', 'Converged', '2 of 2')
+    removed_by = time.gmtime()
+    time.sleep(2)  # the page gives whole seconds
+    started[2].signal(signal.SIGCONT)
+    with Page(folder, nodes.url(2)) as page:
+        page.wait_until('downings', lambda text: text and 'not back' not in text, 'showing the return')
+        [(member, downed, _)] = page.rows('downings')
+        assert member == nodes.addresses[2] and downed <= time.strftime('%Y-%m-%d %H:%M:%S', removed_by), downed
+
+
+def keeps_the_decision_by_which_a_node_downed_itself(nodes, folder):
+    started = [nodes.start(i, *removal_after('5s')) for i in range(3)]
+    with Page(folder, nodes.url(2)) as page:
+        page.shows('summary', 'Converged', '3 of 3')
+        for node in started[:2]:
+            node.signal(signal.SIGSTOP)
+        page.shows('why', 'This node is in no cluster', 'Waits for')  # only the next incarnation waits to join
+        page.shows('decisions', 'keep-majority', nodes.addresses[2])
+        page.screenshot('downed-itself')
+
+
+def gives_the_command_for_each_member_that_no_resolver_downs(nodes, folder):
+    nodes.use_all()
+    (folder / 'token').write_text('status-page-write-token')
+    writes = '--management-writes', '--management-write-token-file', str(folder / 'token')
+    started = [nodes.start(i, '--strategy', 'off', *writes) for i in range(8)]
+    commands = [f'muster down {address}' for address in nodes.addresses[1:]]
+    with Page(folder, nodes.url(0)) as page:
+        page.shows('summary', 'Converged', '8 of 8')
+        for node in started[1:]:
+            node.signal(signal.SIGKILL)
+        page.shows('why', *commands, 'two clusters can result', 'needs write access, so pass the write token')
+        page.screenshot('down-by-hand')
+        assert page.count('#why code') == 7
+        for text in (nodes.muster(0, 'why'), nodes.muster(0, 'status')):
+            assert all(part in text for part in [*commands, 'needs write access']), text
+
+        page.select('#why', commands[-1])
+        nodes.muster(0, '--token-file', folder / 'token', *commands[0].split()[1:])
+        page.wait_until('why', lambda _: page.count('#why code') == 6, 'without the downed member')
+        assert page.selection() == commands[-1] and page.errors() == []
+
+
 def does_not_count_its_own_polling(nodes, folder):
     started = [nodes.start(i, *removal_after('60s')) for i in range(3)]
 
@@ -190,4 +266,6 @@ TESTS = [shows_the_refusal_of_a_wrong_cluster_name, advises_no_bootstrap_beside_
          counts_down_to_the_early_verdict_on_a_frozen_member, is_not_green_while_min_members_keeps_everybody_joining,
          shows_the_outage_of_a_data_center, does_not_count_its_own_polling,
          says_in_its_title_that_its_node_is_away_and_gives_the_age, shows_each_role_and_metadata_pair_by_itself,
-         draws_no_command_from_a_key_or_a_refusal]
+         draws_no_command_from_a_key_or_a_refusal, shows_every_member_of_a_lost_site_as_out_and_drops_no_tell,
+         shows_when_a_frozen_member_was_downed, keeps_the_decision_by_which_a_node_downed_itself,
+         gives_the_command_for_each_member_that_no_resolver_downs]
