@@ -17,10 +17,18 @@ using ::testing::Not;
 
 class Aftermath : public ::testing::Test, protected World {
 protected:
-    void form(std::size_t count) {
-        start_all(count);
+    void form(std::size_t count, const std::function<void(DaemonConfig&)>& change = {}) {
+        for (std::size_t host = 0; host < count; ++host) add_host();
+        for (std::size_t host = 0; host < count; ++host) {
+            RemoteAdapterConfig settings = config(host);
+            if (change) change(settings.daemon);
+            start(host, std::move(settings));
+        }
         ASSERT_TRUE(run_until([&] { return agree(all()); }));
         network.run_for(5s);
+    }
+    std::string command_for(std::size_t host) const {
+        return "`muster down " + address_of(host).host_port() + '`';
     }
     void cut_off_first(std::ptrdiff_t count) {
         cut({hosts.begin(), hosts.begin() + count}, {hosts.begin() + count, hosts.end()});
@@ -28,6 +36,15 @@ protected:
     void await_unreachable(const SimNode& node, std::size_t count) {
         ASSERT_TRUE(
             run_until([&] { return node.snapshot().state->unreachable_addresses().size() >= count; }));
+    }
+    /// Replaces the downed node on machine 0, as run_service does.
+    SimNode& rejoin_first() {
+        RemoteAdapterConfig settings = config(0);
+        settings.daemon.former_cluster = NodeInternals{*nodes[0]->node}.former_cluster();
+        nodes[0]->kill();
+        SimNode& successor = start(0, std::move(settings));
+        EXPECT_TRUE(run_until([&] { return agree(all_but(*nodes[0])); }));
+        return successor;
     }
     std::string why(SimNode& node) { return body_of(node, "/cluster/why"); }
     std::string body_of(SimNode& node, const std::string& path, bool ready_needs_quorum = true) {
@@ -49,6 +66,29 @@ TEST_F(Aftermath, OnlyTheMajorityAdvisesToDownTheOtherSide) {
     EXPECT_THAT(why(*nodes[0]),
                 AllOf(HasSubstr("no majority: this side has 1 of 3"), Not(HasSubstr("must be downed"))));
     EXPECT_THAT(why(*nodes[1]), AllOf(HasSubstr("must be downed"), Not(HasSubstr("no majority:"))));
+    for (const std::size_t node : {0, 1}) EXPECT_THAT(why(*nodes[node]), Not(HasSubstr("command")));
+}
+
+TEST_F(Aftermath, WithoutAResolverEveryLostMemberHasACommandAndAMinorityIsWarned) {
+    form(3, [](DaemonConfig& daemon) { daemon.sbr.reset(); });
+    cut_off_first(1);
+    await_unreachable(*nodes[0], 2);
+    await_unreachable(*nodes[1], 1);
+    EXPECT_THAT(why(*nodes[0]), AllOf(HasSubstr("two clusters can result"), HasSubstr(command_for(1)),
+                                      HasSubstr(command_for(2))));
+    EXPECT_THAT(why(*nodes[1]), HasSubstr(command_for(0) + "; a command needs write access, so pass"));
+}
+
+TEST_F(Aftermath, ADryRunGivesTheCommandAndAReadOnlyPortSaysThatItCannotTakeIt) {
+    form(3, [](DaemonConfig& daemon) { daemon.sbr.value().dry_run = true; });
+    cut_off_first(1);
+    await_unreachable(*nodes[1], 1);
+    const auto server =
+        management::ManagementServer::start(*nodes[1]->runtime, nodes[1]->daemon(), {}).value();
+    const HttpClient client(*this, nodes[1]->host, server.local(), get("/cluster/why"));
+    ASSERT_TRUE(run_until([&] { return client.closed(); }));
+    EXPECT_THAT(std::string{boost::json::parse(client.body()).at("report").as_string()},
+                AllOf(HasSubstr(command_for(0)), HasSubstr("--management-writes")));
 }
 
 TEST_F(Aftermath, AHalfIsNoMajority) {
@@ -101,11 +141,7 @@ TEST_F(Aftermath, EveryNodeShowsADowningAndTheReturn) {
     ASSERT_TRUE(run_until([&] { return victim.stopped && agree(all_but(victim)); }));
     heal();
 
-    RemoteAdapterConfig settings = config(0);
-    settings.daemon.former_cluster = NodeInternals{*victim.node}.former_cluster();
-    victim.kill();
-    start(0, std::move(settings));
-    ASSERT_TRUE(run_until([&] { return agree(all_but(victim)); }));
+    rejoin_first();
     for (SimNode* const node : all_but(victim)) {
         const boost::json::value listed = boost::json::parse(why(*node)).at("recentDownings");
         ASSERT_EQ(listed.as_array().size(), 1U) << listed;
@@ -113,6 +149,42 @@ TEST_F(Aftermath, EveryNodeShowsADowningAndTheReturn) {
         EXPECT_LT(listed.at(0).at("downedAt").as_string(), listed.at(0).at("backAt").as_string());
     }
     EXPECT_EQ(nodes.back()->log->count("node.rejoined"), 1U);
+}
+
+TEST_F(Aftermath, ANodeThatHasDownedItselfShowsThatDecisionAfterItsRejoin) {
+    form(3);
+    cut_off_first(1);
+    ASSERT_TRUE(run_until([&] { return nodes[0]->stopped && agree(all_but(*nodes[0])); }));
+    heal();
+    const auto decisions = nodes[0]->daemon().decisions();
+    ASSERT_FALSE(decisions.empty());
+
+    SimNode& successor = rejoin_first();
+    EXPECT_EQ(successor.daemon().decisions(), decisions);
+    const boost::json::value shown = boost::json::parse(body_of(successor, "/cluster/decisions"));
+    EXPECT_EQ(shown.at("decisions").as_array().size(), decisions.size());
+}
+
+TEST_F(Aftermath, AFrozenMemberShowsTheTimeOfItsRemovalAndNotOfItsWaking) {
+    form(3);
+    nodes[0]->runtime->pause();
+    ASSERT_TRUE(run_until([&] { return agree(all_but(*nodes[0])); }));
+    const WallTime removed_by = nodes[1]->runtime->wall_now();
+    network.run_for(60s);
+    nodes[0]->runtime->resume();
+    ASSERT_TRUE(run_until([&] { return nodes[0]->stopped.has_value(); }));
+
+    const std::vector<DownedMember> listed = RecentDownings::of(rejoin_first().daemon()).list();
+    ASSERT_EQ(listed.size(), 1U);
+    EXPECT_LE(listed[0].downed_at.ms, removed_by.ms);
+    EXPECT_TRUE(listed[0].back_at.has_value());
+}
+
+TEST_F(Aftermath, AMergeKeepsTheEarlierTimeOfADowning) {
+    RecentDownings downings{nullptr};
+    downings.merge("7 0 2 akka.tcp://test@b:1\n8 9 1 akka.tcp://test@a:1\n");
+    downings.merge("5 0 1 akka.tcp://test@a:1\n8 0 2 akka.tcp://test@b:1\n");
+    EXPECT_EQ(downings.encode(), "5 9 1 akka.tcp://test@a:1\n7 0 2 akka.tcp://test@b:1\n");
 }
 
 TEST_F(Aftermath, AProcessThatWasRestartedAfterACrashShowsItsOwnDowning) {

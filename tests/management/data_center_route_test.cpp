@@ -102,6 +102,8 @@ TEST_F(RebuiltSite, NewNodesWaitAndNameTheOldMembersAndTheCommand) {
     for (SimNode* const node : {east[0], fresh[0]}) {
         const auto why = boost::json::parse(ask(node, get("/cluster/why")).second);
         EXPECT_THAT(std::string{why.at("dataCenterOutages").at(0).at("advice").as_string()}, advice);
+        EXPECT_THAT(std::string{why.at("dataCenterOutages").at(0).at("advice").as_string()},
+                    testing::HasSubstr("needs write access"));
         EXPECT_FALSE(why.as_object().contains("resolverWaitsFor"));
     }
     EXPECT_EQ(ask(east[0], get("/ready")).first, 200);
@@ -110,6 +112,55 @@ TEST_F(RebuiltSite, NewNodesWaitAndNameTheOldMembersAndTheCommand) {
     EXPECT_TRUE(agree_with_east(fresh));
     EXPECT_EQ(ask(fresh[0], get("/ready")).first, 200);
     EXPECT_EQ(down(east[2]).first, 409) << "a repeated command spares the new members";
+}
+
+TEST_F(RebuiltSite, WatchingItsOutageDropsNoTellOfTheApplication) {
+    form(8);
+    int reported = 0;
+    east[0]->daemon().on_session_ended([&reported](const SessionEnd&) { ++reported; }).detach();
+    const auto poll = [this] {
+        for (const char* const route : {"problems", "versions"})
+            EXPECT_EQ(ask(east[0], get(std::string{"/cluster/"} + route)).first, 200);
+        network.run_for(5s);
+    };
+    poll();
+    cut(east, west);
+    for (const Instant end = network.now() + 100s; network.now() < end;) poll();
+
+    const Metrics& metrics = east[0]->runtime->metrics();
+    EXPECT_GT(metrics.value("transport.sessions.own_tells_dropped"), 0);
+    for (const char* const name : {"dropped.unconfirmed", "dropped.unreachable", "refused.no_route"})
+        EXPECT_EQ(metrics.value(std::string{"transport.tells."} + name), 0) << name;
+    EXPECT_EQ(east[0]->log->count("transport.session.ended") + east[0]->log->count("transport.tells.unsent"),
+              0U);
+    EXPECT_EQ(reported, 0);
+}
+
+TEST_F(RebuiltSite, ShowsEveryMemberAsUnreachableDuringItsOutageOnly) {
+    form(8);
+    const auto unreachable = [this](SimNode* viewer) {
+        const auto members = boost::json::parse(ask(viewer, get("/cluster/members")).second);
+        std::vector<std::string> listed;
+        for (const auto& one : members.at("unreachable").as_array())
+            listed.emplace_back(one.at("node").as_string().c_str());
+        return listed;
+    };
+    std::vector<std::string> expected;
+    expected.reserve(west.size());
+    for (const SimNode* const node : west) expected.push_back(node->address().to_string());
+
+    cut(east, west);
+    network.run_for(40s);
+    for (SimNode* const node : east)
+        EXPECT_THAT(unreachable(node), testing::UnorderedElementsAreArray(expected));
+    const std::int64_t polls = east[0]->runtime->metrics().value("node.reports.sent");
+    ask(east[0], get("/cluster/shards"));
+    EXPECT_EQ(east[0]->runtime->metrics().value("node.reports.sent") - polls, 4)
+        << "3 asks, and its own reply";
+
+    heal();
+    ASSERT_TRUE(agree_with_east(west));
+    EXPECT_THAT(unreachable(east[0]), testing::IsEmpty());
 }
 
 TEST_F(RebuiltSite, ShardsWaitForTheCommandAndTheRemovalsSettleAfterTheMargin) {

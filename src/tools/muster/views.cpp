@@ -137,8 +137,10 @@ std::string metadata_text(const json::value& member) {
 /// Who cannot reach each node.
 std::map<std::string, std::string> observers_of(const json::value& members) {
     std::map<std::string, std::string> observers;
-    for (const json::value& one : list_at(members, "unreachable"))
-        observers[text_at(one, "node")] = addresses(list_at(one, "observedBy"));
+    for (const json::value& one : list_at(members, "unreachable")) {
+        const json::array& nodes = list_at(one, "observedBy");
+        observers[text_at(one, "node")] = nodes.empty() ? "(its data center is out)" : addresses(nodes);
+    }
     return observers;
 }
 
@@ -238,6 +240,7 @@ std::string why_view(const json::value& why, bool coloured) {
     for (const json::value& one : list_at(why, "hostObstacles"))
         add("this node takes no shards", text_of(one));
     for (const json::value& one : list_at(why, "leaderWaitsFor")) add("the leader waits", text_of(one));
+    for (const json::value& one : list_at(why, "dataCenterOutages")) add("outage", text_at(one, "advice"));
     add("the resolver waits", text_at(why, "resolverWaitsFor"));
     add("the bootstrap waits", text_at(why, "bootstrapWaitsFor"));
     for (const json::value& hold : list_at(why, "bootstrapHolds")) {

@@ -55,6 +55,10 @@ public:
     Counter& asks_expired;
     Counter& reports_sent; ///< see is_report_path()
     Counter& reports_delivered;
+    void count_answered_report() const {
+        reports_delivered.add(); // the ask
+        reports_sent.add();
+    }
 
     // Set before the node starts.
     bool asks_expire = false;
