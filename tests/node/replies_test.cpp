@@ -280,6 +280,20 @@ TEST_F(WaitingReplies, DoNotExtendTheShutdownDeadline) {
     EXPECT_EQ(metric(1, "node.replies.dropped.stopped"), 1);
 }
 
+TEST_F(WaitingReplies, AreNotSentOnceTheShutdownHasFailedThem) {
+    start(small_queues);
+    node(1).async_reply(worker(0), text(body), 1h, replies.token()); // opens the lane
+    world.network.run_for(100ms);
+    world[0].runtime->pause();
+    for (int i = 1; i < 20; ++i) node(1).async_reply(worker(0), text(body), 1h, replies.token());
+    world[1].destroy_adapter();
+    ASSERT_TRUE(wait_for(replies, 20, 3s));
+    world[0].runtime->resume(); // the transport has a third of its time left
+    ASSERT_TRUE(world.run_until([&] { return world[1].stopped.has_value(); }, 2s));
+    EXPECT_GT(replies.errors[Errc::closed], 0U);
+    EXPECT_EQ(world[0].sink->count(), replies.succeeded);
+}
+
 TEST_F(WaitingReplies, NeedAPositiveTimeout) {
     DaemonConfig config;
     config.reply_timeout = 0s;

@@ -105,7 +105,7 @@ private:
     void pump(const Key& key);
     WaitingPtr first_or_erase(const Key& key);
     void on_room(const Key& key, const WaitingPtr& offered, TellResult result);
-    void expire(const WaitingPtr& waiting);
+    void withdraw(const WaitingPtr& waiting, Drop drop);
     void finish(const WaitingPtr& waiting, std::optional<Drop> drop);
     void report(const Address& to, const Tell& reply, Drop drop, const Caller& caller);
     void send_notice(const Address& to, Tell notice);
