@@ -3,6 +3,8 @@
 #include "node/messaging/loopback_asks.hpp"
 
 #include "world.hpp"
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/cancellation_signal.hpp>
 #include <gmock/gmock.h>
 
 namespace muster::test {
@@ -85,6 +87,23 @@ TEST_P(AsksFromLoopback, AreAnsweredInOrderAtAnotherAddressOfTheSameMachine) {
     world.network.run_for(5s);
     EXPECT_THAT(handled, testing::ElementsAre("1", "2", "3", "4"));
     EXPECT_THAT(outcomes, testing::ElementsAre("replied", "replied", "replied", "replied"));
+}
+
+TEST_P(AsksFromLoopback, AreNotSentIfCancelledDuringTheLookup) {
+    start_server(1);
+    boost::asio::cancellation_signal signal;
+    const auto note = [this](const result<Answer>& reply) {
+        if (!reply) codes.push_back(reply.error().code);
+    };
+    asker->daemon().async_ask(server->actor("/echo"), text("cancelled"), 1min,
+                              boost::asio::bind_cancellation_slot(signal.slot(), note));
+    signal.emit(boost::asio::cancellation_type::terminal);
+    ask("kept");
+    world.network.run_for(5s);
+    EXPECT_THAT(codes, testing::ElementsAre(Errc::cancelled));
+    // An ask to an IP address needs no lookup, and is queued at once.
+    using Payloads = std::vector<std::string>;
+    EXPECT_EQ(handled, (GetParam() ? Payloads{"kept"} : Payloads{"cancelled", "kept"}));
 }
 
 TEST_P(AsksFromLoopback, WaitForALookupInBoundedMemory) {

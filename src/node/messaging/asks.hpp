@@ -101,6 +101,8 @@ public:
     /// The ask waits for room. If it fails or is cancelled meanwhile, it is withdrawn, and its error says
     /// that it has not run. At most once for each asker.
     void set_ticket(std::uint64_t number, const WaitTicket& ticket);
+    /// False once the ask has ended, or its caller has cancelled it.
+    bool is_pending(std::uint64_t number);
     /// Ends a question that was never told.
     void fail(std::uint64_t number, Error why);
     /// An answer has come. It is counted and dropped when nobody waits for it, or another node was asked.
