@@ -96,8 +96,13 @@ TEST_F(LargePayloads, AreSentAgainAfterAMove) {
     EXPECT_EQ(metric(2, "sharding.messages.resent"), static_cast<std::int64_t>(sent));
 }
 
+/// The parameter says whether the group's buffer has room for the tell.
+class LargeTellsAtAFullLane : public LargePayloads, public testing::WithParamInterface<bool> {};
+INSTANTIATE_TEST_SUITE_P(Buffered, LargeTellsAtAFullLane, testing::Bool());
+
 /// The shard has no message under way, so no receipt wakes its sender.
-TEST_F(LargePayloads, ABufferedOneIsSentAsSoonAsOtherTellsLeaveRoom) {
+TEST_P(LargeTellsAtAFullLane, AreSentAsSoonAsOtherTellsLeaveRoom) {
+    if (!GetParam()) options.buffer_bytes_max = 100'000;
     form(2, 1);
     start_proxy(1);
     ASSERT_TRUE(ask(1, 0));
@@ -112,14 +117,18 @@ TEST_F(LargePayloads, ABufferedOneIsSentAsSoonAsOtherTellsLeaveRoom) {
     };
     while (route.tell(to_new_recipient()) == TellResult::Queued) continue;
 
-    groups.at(1).async_tell(0, "key", text(file), 1h, [](const result<void>& told) { EXPECT_TRUE(told); });
+    const auto is_accepted = std::make_shared<bool>(false);
+    groups.at(1).async_tell(0, "key", text(file), 1h,
+                            [is_accepted](const result<void>& told) { *is_accepted = told.has_value(); });
     run_for(100ms);
-    ASSERT_GT(groups.at(1).status().buffered_bytes, 0U);
+    ASSERT_EQ(*is_accepted, GetParam());
+    ASSERT_EQ(groups.at(1).status().buffered_bytes != 0, GetParam());
     bool has_room = false;
     ASSERT_TRUE(route.when_room(to_new_recipient(), [&] { has_room = true; }));
     world[0].runtime->resume();
     ASSERT_TRUE(world.run_until([&] { return has_room; }));
     run_for(100us);
+    EXPECT_TRUE(*is_accepted);
     EXPECT_EQ(groups.at(1).status().buffered_bytes, 0U);
     EXPECT_TRUE(world.run_until([&] { return handled == 2; }));
 }

@@ -343,7 +343,7 @@ private:
     bool may_defer(Shard shard, std::size_t loop);
     /// False if the transport's queue is full. `newer_bytes` of the window follow the deferred ones.
     bool send_deferred(Path& path, std::size_t newer_bytes = 0);
-    /// For an accepted message: tend() is called when the lane may have room for it.
+    /// For a message that waits: tend() is called when the lane may have room for it.
     void await_room(HostRoute& host, const Tell& refused);
     Placed buffer(Shard shard, Traffic& traffic, const Outgoing& out, Instant now);
     void note_buffered(Buffer::Added added);

@@ -37,7 +37,8 @@ TellResult Router::transmit(Shard shard, Path& path, const Tell& routed, std::si
         return TellResult::Full;
     const TellResult told = path.owner->route.tell(routed);
     traffic.accepted_bytes = told == TellResult::Queued ? std::max(traffic.accepted_bytes, bytes) : 0;
-    if (told == TellResult::Full && (!traffic.buffer.empty() || traffic.has_waiting_asks())) [[unlikely]]
+    if (told == TellResult::Full &&
+        (!traffic.buffer.empty() || !traffic.tells.empty() || traffic.has_waiting_asks())) [[unlikely]]
         await_room(*path.owner, routed);
     return told;
 }
