@@ -31,11 +31,12 @@ void Publisher::publish_committed(const KeptMessage& message, std::span<const Un
         }
         if (!waiting) continue; // the node has ended
 
-        const bool has_room = waiting->has_room_for_committed(message.key);
+        const TopicKey party = peer.window.party_of(message.keys());
+        const bool has_room = waiting->has_room_for_committed(party);
         note_full(node, message.topic(), message.filters, !has_room);
         if (has_room) {
             ++held_;
-            waiting->push({.message = message, .loop = loop, .is_committed = true});
+            waiting->push({.message = message, .loop = loop, .is_committed = true, .party = party});
             if (peer.window.room_for(message.keys()) != Window::Room::Held) peer.waits_for_window = true;
         } else {
             outcomes_.skip(nullptr);

@@ -41,14 +41,14 @@ const Copy* WaitingCopies::oldest(TopicKey topic) const noexcept {
 void WaitingCopies::push(Copy copy) {
     const TopicKey topic = copy.message.key;
     bytes_.add(topic, copy.message.bytes);
-    if (copy.is_committed) committed_bytes_.add(topic, copy.message.bytes);
+    if (copy.is_committed) committed_bytes_.add(copy.party, copy.message.bytes);
     if (!copy.publication) ++owed_;
     queues_[topic].push_back({++last_number_, std::move(copy)});
 }
 
 void WaitingCopies::discharge(const Copy& copy) noexcept {
     bytes_.remove(copy.message.key, copy.message.bytes);
-    if (copy.is_committed) committed_bytes_.remove(copy.message.key, copy.message.bytes);
+    if (copy.is_committed) committed_bytes_.remove(copy.party, copy.message.bytes);
     if (!copy.publication) --owed_;
 }
 

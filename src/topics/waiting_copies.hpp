@@ -30,6 +30,7 @@ struct Copy {
     std::shared_ptr<Publication> publication{}; ///< null if no caller waits, so the copy is *owed*
     std::size_t loop = 0;                       ///< it is sent from there, behind that loop's earlier tells
     bool is_committed = false;                  ///< an entity has published it
+    TopicKey party{};                           ///< of a committed one, as Window::party_of()
 
     bool is_replay() const noexcept { return !publication && !is_committed; }
     bool is_cancelled() const noexcept { return publication && publication->is_cancelled(); }
@@ -45,10 +46,10 @@ public:
 
     static constexpr std::size_t committed_bytes_max = std::size_t{64} << 20;
 
-    /// One topic may fill committed_bytes_max, and the others then share a quarter more. One copy may exceed
+    /// One party may fill committed_bytes_max, and the others then share a quarter more. One copy may exceed
     /// a limit.
-    bool has_room_for_committed(TopicKey topic) const noexcept {
-        return fits_or_has_share(committed_bytes_.of(topic), committed_bytes_.total(), committed_bytes_max,
+    bool has_room_for_committed(TopicKey party) const noexcept {
+        return fits_or_has_share(committed_bytes_.of(party), committed_bytes_.total(), committed_bytes_max,
                                  committed_bytes_max / 4);
     }
     /// The number of copies for which no caller waits.

@@ -184,6 +184,32 @@ TEST(TopicWaitingCopies, ManyHeldTopicsLeaveRoomForFirstCopiesAndForTopicsThatAr
     EXPECT_GT(fill(1001, false), 1000U);
 }
 
+TEST(TopicWaitingCopies, TheTopicsOfAHeldFilterLeaveTheReserveOfEntitiesToOthers) {
+    using topics::TopicKey;
+    const topics::FilterKeys with_room{TopicKey{1}};
+    const topics::FilterKeys both{TopicKey{1}, TopicKey{2}};
+    topics::Window window{Topics::window_bytes};
+    window.on_mark_sent();
+    window.on_receipt({.held = {TopicKey{2}}});
+
+    topics::WaitingCopies waiting;
+    const auto offer = [&](std::uint32_t topic, const topics::FilterKeys& filters) {
+        const TopicKey party = window.party_of({TopicKey{topic}, filters});
+        if (!waiting.has_room_for_committed(party)) return false;
+        waiting.push({.message = {.key = TopicKey{topic}, .bytes = std::size_t{1} << 20U},
+                      .is_committed = true,
+                      .party = party});
+        return true;
+    };
+    std::uint32_t taken = 0;
+    while (offer(10 + taken, both)) ++taken;
+    EXPECT_EQ(taken, 65U) << "one copy may exceed the limit";
+    EXPECT_TRUE(offer(3, with_room));
+    waiting.pop(TopicKey{10});
+    waiting.pop(TopicKey{11});
+    EXPECT_TRUE(offer(10, both));
+}
+
 TEST(TopicWaitingCopies, ReleasesTheOldestFirstAndSkipsTheRestOfARefusedTopic) {
     topics::WaitingCopies waiting;
     std::size_t number = 0;
