@@ -73,6 +73,7 @@ std::string subject_of(std::string_view pattern) {
 void FilterIndex::update(std::string_view pattern, bool is_added) {
     if (!is_filter(pattern)) return;
     if (!cache_.empty()) cache_ = decltype(cache_){}; // clear() would visit the whole capacity each time
+    cached_matches_ = 0;
 
     for (std::size_t at = 0; at <= pattern.size(); at = end_of_level(pattern, at) + 1) {
         const std::string_view levels = pattern.substr(0, end_of_level(pattern, at));
@@ -89,11 +90,15 @@ void FilterIndex::update(std::string_view pattern, bool is_added) {
 
 std::span<const FilterIndex::Match> FilterIndex::look_up(std::string_view topic) const {
     if (const auto cached = cache_.find(topic); cached != cache_.end()) return cached->second;
-    if (cache_.size() == cached_max) cache_.clear();
+    if (cache_.size() == cached_max || cached_matches_ >= cached_matches_max) {
+        cache_.clear();
+        cached_matches_ = 0;
+    }
 
     std::vector<Match>& found = cache_[std::string{topic}];
     std::string front;
     walk(front, topic, 0, found);
+    cached_matches_ += found.size();
     return found;
 }
 

@@ -48,8 +48,9 @@ public:
     }
 
 private:
-    /// At this limit the cache starts afresh.
+    /// At either limit the cache starts afresh.
     static constexpr std::size_t cached_max = 16'384;
+    static constexpr std::size_t cached_matches_max = 16 * cached_max;
 
     struct Node {
         std::size_t filters = 0;     ///< that begin with its levels
@@ -64,6 +65,7 @@ private:
     TopicMap<Node> nodes_; ///< by the first levels of a pattern
     /// It refers to the keys of nodes_, so each change empties it.
     mutable TopicMap<std::vector<Match>> cache_;
+    mutable std::size_t cached_matches_ = 0;
 };
 
 } // namespace muster::topics

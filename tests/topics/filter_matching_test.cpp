@@ -125,5 +125,17 @@ TEST(FilterMatching, StaysRightBeyondTheLimitOfItsCache) {
         ASSERT_EQ(index.matches(std::to_string(n) + "/" + std::to_string(n % 2)).size(), n % 2);
 }
 
+TEST(FilterMatching, StaysRightWhenManyMatchesFillItsCache) {
+    constexpr std::size_t filters = 256;
+    topics::FilterIndex index;
+    for (std::size_t bits = 0; bits < filters; ++bits) {
+        std::string filter;
+        for (std::size_t bit = 1; bit < filters; bit *= 2) filter += (bits & bit) != 0 ? "+/" : "a/";
+        index.add(pattern(filter + "#"));
+    }
+    for (std::size_t n = 0; n < 1100; ++n)
+        ASSERT_EQ(index.matches("a/a/a/a/a/a/a/a/" + std::to_string(n)).size(), filters);
+}
+
 } // namespace
 } // namespace muster::test::filter_matching
