@@ -46,7 +46,7 @@ void EncodedAsk::send(const NodeInternals::Asker& asker) {
     const Margins margins = use_large_payload(ask, large);
     Router& router = sender_->group().router();
     const std::size_t to = shard();
-    const auto retrying = has_idempotency_key_ ? router.with_retries(to, asker, replace_timeout) : nullptr;
+    const auto retrying = has_idempotency_key_ ? router.with_retries(to, asker, rewrite_for_retry) : nullptr;
     router.ask(to, key(), ask, timeout_, retrying ? retrying : asker, Router::Urgency::Ordinary, margins);
 }
 

@@ -8,6 +8,7 @@
 #include <array>
 #include <bit>
 #include <cstring>
+#include <span>
 
 namespace muster::sharding {
 namespace {
@@ -46,9 +47,23 @@ void append_timeout(std::string& chain, std::chrono::milliseconds timeout) {
     chain.append(timeout_link(timeout).data(), link_header_bytes);
 }
 
-void replace_timeout(std::span<std::byte> payload, std::chrono::milliseconds timeout) noexcept {
-    const auto link = timeout_link(timeout);
-    std::memcpy(payload.last(link.size() + sizeof(std::uint16_t)).data(), link.data(), link.size());
+void rewrite_for_retry(std::vector<std::byte>& payload, std::chrono::milliseconds timeout, bool is_lookup) {
+    std::uint16_t length = 0;
+    std::memcpy(&length, &payload[payload.size() - sizeof length], sizeof length);
+    payload.resize(payload.size() - link_header_bytes - sizeof length);
+
+    std::string tail(is_lookup ? link_header_bytes : 0, '\0');
+    length = boost::endian::native_to_little(
+        static_cast<std::uint16_t>(boost::endian::little_to_native(length) + tail.size()));
+    append_timeout(tail, timeout);
+    tail.append(std::bit_cast<std::array<char, sizeof length>>(length).data(), sizeof length);
+    const auto bytes = std::as_bytes(std::span{tail});
+    payload.insert(payload.end(), bytes.begin(), bytes.end());
+}
+
+bool is_lookup_chain(std::string_view chain) noexcept {
+    constexpr std::array<char, link_header_bytes> link{};
+    return chain.ends_with(std::string_view{link.data(), link.size()});
 }
 
 std::optional<std::chrono::milliseconds> take_timeout(std::string_view& chain) noexcept {

@@ -3,14 +3,15 @@
 /// A call chain: the turns that await an ask, oldest first. Each has its id (8 bytes), the length of its name
 /// (1) and the name. The chain follows the payload of an ask, and its length (2 bytes) follows it.
 /// The ask's timeout is a last entry without a name, whose id has the milliseconds and the highest byte 255.
-/// An idempotency key is the name of a first entry with the id 0.
+/// An idempotency key is the name of a first entry with the id 0. A *lookup* asks only for the kept reply,
+/// and has an entry with the id 0 and without a name before its timeout.
 #include <chrono>
 #include <cstdint>
 #include <fmt/format.h>
 #include <optional>
-#include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace muster::sharding {
 
@@ -25,7 +26,9 @@ void append_chain(fmt::memory_buffer& out, std::string_view chain, std::uint64_t
                   std::string_view idempotency_key = {});
 void append_timeout(std::string& chain, std::chrono::milliseconds timeout);
 /// For a payload that append_chain() has ended.
-void replace_timeout(std::span<std::byte> payload, std::chrono::milliseconds timeout) noexcept;
+void rewrite_for_retry(std::vector<std::byte>& payload, std::chrono::milliseconds timeout, bool is_lookup);
+/// For a chain without its idempotency key and its timeout.
+bool is_lookup_chain(std::string_view chain) noexcept;
 /// Removes it from the chain.
 std::optional<std::chrono::milliseconds> take_timeout(std::string_view& chain) noexcept;
 /// The same. Empty if there is none.

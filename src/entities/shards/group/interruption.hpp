@@ -8,6 +8,8 @@
 namespace muster::sharding {
 
 inline constexpr std::string_view interruption_mark = "muster.interrupted: ";
+/// The advice with which a host interrupts a lookup (router_retries.hpp) that finds nothing.
+inline constexpr std::string_view no_kept_reply = "a failover has interrupted it, and it has no kept reply";
 
 inline bool is_interrupted(const Error& why) noexcept {
     return why != Errc::application && why.advice.starts_with(interruption_mark);

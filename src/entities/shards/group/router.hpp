@@ -55,10 +55,11 @@ public:
     enum class Urgency : bool { Ordinary, Urgent };
     void ask(std::size_t shard, std::string_view key, const Tell& question, std::chrono::milliseconds timeout,
              const Asker& asker, Urgency urgency = Urgency::Ordinary, Margins margins = Margins::No);
-    /// Replaces the timeout that the payload of an ask names to its host.
-    using SetTimeout = void (*)(std::span<std::byte> payload, std::chrono::milliseconds timeout);
+    /// Replaces the timeout that the payload of an ask names to its host. A lookup starts no turn.
+    using Rewrite = void (*)(std::vector<std::byte>& payload, std::chrono::milliseconds timeout,
+                             bool is_lookup);
     /// The asker for an ask() with an idempotency key, which is then sent again after a failover.
-    Asker with_retries(std::size_t shard, const Asker& caller, SetTimeout set_timeout);
+    Asker with_retries(std::size_t shard, const Asker& caller, Rewrite rewrite);
     /// Waived: the tell waits even if the line is full. Its sender has asked is_line_full_for() earlier.
     enum class LineLimit : bool { Applies, Waived };
     void tell_when_room(std::size_t shard, std::string_view key, const Tell& message,

@@ -5,6 +5,7 @@
 #include "base/back_off.hpp"
 #include "base/ensure.hpp"
 #include "interruption.hpp"
+#include <algorithm>
 #include <muster/net/runtime.hpp>
 #include <typeinfo>
 
@@ -42,8 +43,8 @@ public:
         Attempts::iterator position;
     };
 
-    Attempt(Retries& retries, Asker asker, SetTimeout setter, unsigned earlier_attempts)
-        : caller(std::move(asker)), set_timeout(setter), failures(earlier_attempts), retries_(retries),
+    Attempt(Retries& retries, Asker asker, Rewrite rewriter, unsigned earlier_attempts)
+        : caller(std::move(asker)), rewrite(rewriter), failures(earlier_attempts), retries_(retries),
           owner_(retries.router_.owner_) {}
 
     static Attempt* of(const Asker& asker) noexcept {
@@ -73,13 +74,15 @@ public:
     bool is_too_late(Instant now) const noexcept { return now - first_sent_at >= replies_kept_for / 2; }
 
     const Asker caller;
-    const SetTimeout set_timeout;
+    const Rewrite rewrite;
     const unsigned failures;
     std::atomic<bool> is_replaced{false};
 
     // Under the shard's mutex.
     std::optional<Place> place;
     bool is_waiting = false;
+    bool may_have_run = false; ///< an earlier attempt may have committed, and no lookup has denied it
+    bool is_lookup = false;
     std::optional<Waiting> message; ///< of one that may be retried, once it has been in a line
     Error failure;                  ///< of the previous attempt
     Instant first_sent_at{};
@@ -101,8 +104,8 @@ private:
     const std::weak_ptr<void> owner_; ///< of `retries_`
 };
 
-Router::Asker Router::Retries::follow(const Asker& caller, SetTimeout set_timeout) {
-    return std::make_shared<Attempt>(*this, caller, set_timeout, 0);
+Router::Asker Router::Retries::follow(const Asker& caller, Rewrite rewrite) {
+    return std::make_shared<Attempt>(*this, caller, rewrite, 0);
 }
 
 Instant Router::Retries::now() const {
@@ -115,7 +118,7 @@ Instant Router::Retries::now() const {
 
 TellResult Router::Retries::send(Path& path, const Outgoing& out) {
     Attempt* const ask = Attempt::of(out.asker);
-    const bool may_wait = ask && ask->set_timeout;
+    const bool may_wait = ask && ask->rewrite;
     if (ask && ask->failures > 0 && ask->is_too_late(out.now)) { // it was taken back
         ask->finish(ask->failure);
         return TellResult::Queued;
@@ -128,7 +131,8 @@ TellResult Router::Retries::send(Path& path, const Outgoing& out) {
     if (!send_ahead_of(path, out) && !may_wait) return TellResult::Full;
 
     const auto line = lines_.find(out.key);
-    const bool waits = may_wait && line != lines_.end() && line->second.waiting > 0;
+    const bool waits =
+        may_wait && line != lines_.end() && (line->second.waiting > 0 || line->second.is_looking_up);
     const TellResult told = waits ? TellResult::Queued : router_.send_now(shard_, path, out);
     if (told != TellResult::Queued) return told;
     if (ask) {
@@ -148,7 +152,7 @@ void Router::Retries::append(Attempt& ask, const Outgoing& out) {
     const auto line = lines_.try_emplace(std::string{out.key}).first;
     Attempts& asks = line->second.asks;
     ask.place = {line, asks.insert(asks.end(), ask.shared_from_this())};
-    if (!ask.set_timeout) return;
+    if (!ask.rewrite) return;
     if (!ask.message) ask.message.emplace(Outgoing{{}, out.tell, nullptr, {}, out.deadline, out.margins});
     if (ask.failures == 0) ask.first_sent_at = out.now;
     ask.replies_kept_for = std::min(ask.replies_kept_for, router_.replies_kept_for_.load());
@@ -158,15 +162,22 @@ bool Router::Retries::send_ahead_of(Path& path, const Outgoing& out) {
     const auto line = lines_.find(out.key);
     if (line == lines_.end() || line->second.waiting == 0 || is_of_library(out.tell)) return true;
     const Attempt* const ask = Attempt::of(out.asker);
-    return send_waiting(path, line->second, out.asker ? out.now : now(), !ask || !ask->set_timeout);
+    return send_waiting(path, line->second, out.asker ? out.now : now(), !ask || !ask->rewrite);
 }
 
 bool Router::Retries::send_waiting(Path& path, Line& line, Instant now, bool is_followed) {
-    line.is_released = line.is_released || (line.waiting == line.asks.size() && now >= line.not_before);
+    if (line.waiting == line.asks.size() && now >= line.not_before) {
+        line.is_released = true;
+        line.is_looking_up = std::any_of(std::next(line.asks.begin()), line.asks.end(),
+                                         [](const auto& later) { return later->may_have_run; });
+    }
     if (!line.is_released && !is_followed) return true;
     for (auto next = line.asks.begin(); next != line.asks.end();) {
         const std::shared_ptr<Attempt> ask = *next++;
-        if (!ask->is_waiting || expire(*ask, now) || (ask->failures > 0 && !line.is_released)) continue;
+        if (!ask->is_waiting || expire(*ask, now)) continue;
+        const bool is_due = line.is_released && (!line.is_looking_up || ask->may_have_run);
+        if (!is_due && (!is_followed || ask->failures > 0)) continue;
+        ask->is_lookup = is_due && line.is_looking_up;
         const TellResult told = router_.has_room(path) ? send_again(path, ask, now) : TellResult::Full;
         if (told == TellResult::Full) return false;
         stop_waiting(*ask);
@@ -185,7 +196,7 @@ TellResult Router::Retries::send_again(Path& path, const std::shared_ptr<Attempt
 
     Tell tell = kept.tell.view();
     std::vector<std::byte> payload(tell.payload.begin(), tell.payload.end());
-    ask->set_timeout(payload, std::chrono::floor<std::chrono::milliseconds>(timeout));
+    ask->rewrite(payload, std::chrono::floor<std::chrono::milliseconds>(timeout), ask->is_lookup);
     tell.payload = payload;
     tell.payload_owner = nullptr;
     return router_.send_now(shard_, path, {ask->place->line->first, tell, ask, now, kept.deadline});
@@ -207,20 +218,20 @@ bool Router::Retries::keeps(Attempt& ask, const result<Answer>& outcome, bool is
 
 bool Router::Retries::retry_later(Attempt& failed, Error why) {
     const Instant time = now();
-    if (!failed.set_timeout || failed.is_over() || failed.is_too_late(time)) return false;
-    const auto retry =
-        std::make_shared<Attempt>(*this, failed.caller, failed.set_timeout, failed.failures + 1);
+    if (!failed.rewrite || failed.is_over() || failed.is_too_late(time)) return false;
+    const auto retry = std::make_shared<Attempt>(*this, failed.caller, failed.rewrite, failed.failures + 1);
     retry->place = failed.place;
     retry->message.emplace(*failed.message);
     if (!start_waiting(*retry)) return false;
     remove_interruption_mark(why);
+    retry->may_have_run = !failed.is_lookup || !why.advice.starts_with(no_kept_reply);
     retry->failure = std::move(why);
     retry->first_sent_at = failed.first_sent_at;
     retry->replies_kept_for = failed.replies_kept_for;
 
     Line& line = retry->place->line->second;
     line.is_released = false;
-    if (failed.failures > 0)
+    if (failed.failures > 0 && retry->may_have_run)
         line.not_before = std::max(line.not_before, time + retry_back_off.after(failed.failures - 1));
     failed.is_replaced = true;
     failed.place.reset();
@@ -282,7 +293,7 @@ void Router::Retries::remove(Attempt& ask) {
 
 Router::Retries::Lines::iterator Router::Retries::tidy(Lines::iterator line) {
     Attempts& asks = line->second.asks;
-    while (!asks.empty() && !asks.front()->set_timeout) remove(*std::shared_ptr{asks.front()});
+    while (!asks.empty() && !asks.front()->rewrite) remove(*std::shared_ptr{asks.front()});
     return asks.empty() ? lines_.erase(line) : std::next(line);
 }
 
@@ -305,7 +316,11 @@ void Router::Retries::tend(Path& path, Instant now) {
 void Router::Retries::on_taken_back(const Outgoing& out) {
     const auto line = lines_.find(out.key);
     if (line == lines_.end() || is_of_library(out.tell)) return;
-    if (Attempt* const ask = Attempt::of(out.asker); ask && ask->place) remove(*ask);
+    if (Attempt* const ask = Attempt::of(out.asker); ask && ask->place) {
+        // A lookup keeps its place in the line. The buffer skips the attempt that was replaced.
+        if (ask->is_lookup && retry_later(*ask, ask->failure)) return;
+        remove(*ask);
+    }
     if (line->second.waiting > 0 && !(out.asker && out.asker->is_over()))
         for (const auto& ask : Attempts{line->second.asks})
             if (ask->is_waiting) give_up(*ask);
@@ -342,12 +357,12 @@ void Router::Retries::close(const Error& why) {
 
 // --- the Router's part
 
-Router::Asker Router::with_retries(std::size_t shard, const Asker& caller, SetTimeout set_timeout) {
+Router::Asker Router::with_retries(std::size_t shard, const Asker& caller, Rewrite rewrite) {
     if (!validate(shard, {})) return caller;
     const std::scoped_lock lock{mutex_of(shard)};
     std::shared_ptr<Retries>& retries = used_path(static_cast<Shard>(shard)).traffic->retries;
     if (!retries) retries = std::make_shared<Retries>(*this, static_cast<Shard>(shard));
-    return retries->follow(caller, set_timeout);
+    return retries->follow(caller, rewrite);
 }
 
 void Router::set_replies_kept_for(Duration time) {

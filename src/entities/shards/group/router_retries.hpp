@@ -9,6 +9,8 @@
 ///    its timeout on the host is at most the other half.
 ///  - No ask runs after a later message. A tell, or an ask that an entity has answered, ends the line before
 ///    it. A retry is sent only when no ask of its line is open, and then ahead of all later messages.
+///  - A later ask may have committed although its reply is lost. So a line with such an ask first sends
+///    *lookups*, which get the kept reply and start no turn.
 #include "router.hpp"
 #include <list>
 
@@ -18,8 +20,8 @@ class Router::Retries {
 public:
     Retries(Router& router, Shard shard) noexcept : router_(router), shard_(shard) {}
 
-    /// The asker with which an ask is to be submitted. Without `set_timeout` it is not retried. Any thread.
-    Asker follow(const Asker& caller, SetTimeout set_timeout);
+    /// The asker with which an ask is to be submitted. Without `rewrite` it is not retried. Any thread.
+    Asker follow(const Asker& caller, Rewrite rewrite);
 
     // The shard's mutex is held for the rest.
     bool empty() const noexcept { return lines_.empty(); }
@@ -46,7 +48,8 @@ private:
         Attempts asks;
         std::size_t waiting = 0;
         Instant not_before{};
-        bool is_released = false; ///< the waiting asks only need room
+        bool is_released = false;   ///< the waiting asks only need room
+        bool is_looking_up = false; ///< the last release was only for lookups
     };
     using Lines = std::map<std::string, Line, std::less<>>;
 

@@ -369,6 +369,32 @@ TEST_F(KeyedAsks, FailIfALaterAskHasSucceeded) {
     EXPECT_EQ(journal(), "23");
 }
 
+TEST_F(KeyedAsks, FailIfACrashLosesTheirErrorAndALaterAskHasCommitted) {
+    start();
+    scripts.by_text["x"] = [](Journal&) { throw std::runtime_error{"not yet"}; };
+    delays.at(host) = 1s; // so the next three asks share a commit
+    const Outcome first = begin("0");
+    kit.advance(200ms);
+    delays.at(host) = 30s;
+    const Outcome earlier = begin("1");
+    const Outcome refused = begin("x");
+    const Outcome later = begin("2");
+    ASSERT_TRUE(await(first));
+    kit.advance(200ms);
+    const Outcome uncommitted = begin("3");
+    kit.advance(200ms);
+    ASSERT_EQ(kit.store().row(scope, key).value().stored.version, 2U);
+    ASSERT_FALSE(*refused);
+
+    scripts.by_text.erase("x");
+    kit.world().crash(host);
+    EXPECT_EQ(await(earlier).value(), 2U);
+    EXPECT_EQ(failure_of(refused), Errc::reset);
+    EXPECT_EQ(await(later).value(), 3U);
+    EXPECT_EQ(await(uncommitted).value(), 4U);
+    EXPECT_EQ(journal(), "0123");
+}
+
 TEST_F(KeyedAsks, AreRetriedIfALaterAskHasFailedToo) {
     start();
     kit.world().power_off(host);
