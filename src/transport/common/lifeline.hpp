@@ -16,8 +16,7 @@ class Lifeline {
 public:
     /// `node` runs the application's callbacks. It is `loop`, unless that is an I/O loop.
     Lifeline(net::Runtime& loop, net::Runtime& node, Counters& counters)
-        : gate_(loop), node_(node), is_node_loop_(&loop == &node), counters_(counters),
-          loan_(net::LoopLoan::of(loop.executor())) {}
+        : gate_(loop), node_(node), counters_(counters), loan_(net::LoopLoan::of(loop.executor())) {}
 
     /// Calls `use(loop, counters)` unless the transport is gone.
     template <class Use>
@@ -28,11 +27,6 @@ public:
     void post_callback(UniqueFunction<void()> callback) {
         gate_.pass([&](net::Runtime&) { node_.post(std::move(callback)); });
     }
-    /// For a task of the loop, also after cut(): runs the callback now if this is the node's loop.
-    void dispatch_callback(UniqueFunction<void()> callback) {
-        if (is_node_loop_) return callback();
-        node_.post(std::move(callback));
-    }
     /// Also valid after cut().
     net::LoopLoan& loan() const noexcept { return *loan_; }
     void cut() { gate_.close(); }
@@ -40,7 +34,6 @@ public:
 private:
     RuntimeGate gate_;
     net::Runtime& node_;
-    const bool is_node_loop_;
     Counters& counters_;
     const std::shared_ptr<net::LoopLoan> loan_;
 };
