@@ -22,9 +22,11 @@ bool is_own_tell(std::string_view path, const Tell& tell) noexcept {
     const bool has_own_manifest = tell.manifest.starts_with(own_manifest_front);
     if (!tell.priority && !has_own_manifest) [[likely]]
         return false;
+    // The application's replies, publications and tells to a forwarded sender are below that prefix too.
+    const std::string_view handler = wire::handler_path_of(path);
     return tell.payload.size() <= own_payload_bytes_max &&
-           wire::handler_path_of(path).starts_with(wire::ask_path_front) &&
-           (has_own_manifest || !wire::is_ask_path(path));
+           handler.starts_with(has_own_manifest ? wire::ask_path_front : service_path_front) &&
+           !handler.starts_with(publication_path_front);
 }
 
 /// Sends a tell of muster's own, and counts it as such. Only the Hub's loop may count. If the lane's account

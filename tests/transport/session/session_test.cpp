@@ -264,6 +264,19 @@ TEST_F(Sessions, ReportOnlyTheApplicationsTellsAtATimeout) {
     expect_end(Reason::TimedOut, 1);
 }
 
+TEST_F(Sessions, ReportTheApplicationsPriorityTellsToReservedPaths) {
+    use_all_lanes();
+    cut();
+    a.runtime->post([this] {
+        for (const char* const path :
+             {"/temp/ask/muster/topic/0000000000000007/system/topic/news", "/temp/ask/via/1/user/x"})
+            EXPECT_EQ(a.transport->tell(b.address(), {.target_path = path, .priority = true}),
+                      TellResult::Queued);
+    });
+    network.run_for(58s);
+    expect_end(Reason::TimedOut, 2);
+}
+
 TEST_F(Sessions, ThatNeverBeginCountOnlyTheApplicationsTells) {
     cut();
     tell_own();
