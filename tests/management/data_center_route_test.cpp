@@ -17,6 +17,7 @@ protected:
     SimNode* start_in(const std::string& data_center, std::size_t host) {
         RemoteAdapterConfig settings = config(host);
         settings.daemon.sbr = resolver;
+        if (!has_resolver) settings.daemon.sbr.reset();
         settings.daemon.cluster.multi_dc.self_data_center = data_center;
         return &start(host, std::move(settings));
     }
@@ -78,6 +79,7 @@ protected:
     }
 
     SbrSettings resolver;
+    bool has_resolver = true;
     Nodes east;
     Nodes west;
     std::map<SimNode*, management::ManagementServer> servers;
@@ -112,6 +114,18 @@ TEST_F(RebuiltSite, NewNodesWaitAndNameTheOldMembersAndTheCommand) {
     EXPECT_TRUE(agree_with_east(fresh));
     EXPECT_EQ(ask(fresh[0], get("/ready")).first, 200);
     EXPECT_EQ(down(east[2]).first, 409) << "a repeated command spares the new members";
+}
+
+TEST_F(RebuiltSite, NewNodesWithoutAResolverGiveNoCommandForSingleOldMembers) {
+    has_resolver = false;
+    form(3);
+    kill(west);
+    const Nodes fresh = add("west", 1);
+    network.run_for(60s);
+    EXPECT_THAT(ask(fresh[0], get("/cluster/why")).second,
+                testing::AllOf(testing::HasSubstr(R"("blocks":true)"),
+                               testing::HasSubstr("muster down --data-center west"),
+                               testing::Not(testing::HasSubstr("no resolver downs"))));
 }
 
 TEST_F(RebuiltSite, WatchingItsOutageDropsNoTellOfTheApplication) {
