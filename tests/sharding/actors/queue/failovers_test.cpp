@@ -45,8 +45,9 @@ protected:
     Actors<Journal> start_on(Node& node, std::chrono::milliseconds replies_kept_for) {
         const std::size_t index = kit.world().find(node.snapshot().self().address()).value();
         if (index == 0) return Actors<Journal>::start_proxy(node, {.name = "journals", .count = 12}).value();
-        const DurableActorOptions options{
+        DurableActorOptions options{
             .name = "journals", .count = 12, .store = client_of(index), .replies_kept_for = replies_kept_for};
+        options.asks_expire = asks_expire;
         return Actors<Journal>::start(node, options, &scripts).value();
     }
     std::shared_ptr<Store> client_of(std::size_t index) {
@@ -142,6 +143,7 @@ protected:
     std::array<std::chrono::milliseconds, nodes> delays{}; ///< of the completion of a `slow_call`
     Store::CallKind slow_call = Store::CallKind::Save;
     int turns = 0; ///< of the text "1"
+    bool asks_expire = true;
     JournalScripts scripts;
     sim::EntityKit kit{{.nodes = nodes}};
     sim::EntityKit::PerNode<Actors<Journal>> types;
@@ -306,6 +308,14 @@ TEST_F(KeyedAsks, AreNotRetriedWhileAHostNamesNoTimeForItsReplies) {
     const Outcome outcome = begin_in_outage("1");
     faults.fill(Fault::None);
     EXPECT_EQ(await(outcome).value(), 1U);
+}
+
+TEST_F(KeyedAsks, AreNotRetriedIfTheyWouldNotExpireOnTheirHost) {
+    asks_expire = false;
+    start();
+    faults.fill(Fault::Unreachable);
+    EXPECT_EQ(failure_of(begin("1")), Errc::unreachable);
+    EXPECT_EQ(retries(), 0);
 }
 
 TEST_F(KeyedAsks, AreNotRetriedAfterOverloaded) {
