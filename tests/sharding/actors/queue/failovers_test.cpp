@@ -159,7 +159,7 @@ TEST_F(KeyedAsks, OutlastACrashAfterTheirCommitWithoutASecondTurn) {
     EXPECT_EQ(await(outcome).value(), 1U);
     EXPECT_EQ(journal(), "1");
     EXPECT_EQ(turns, 1);
-    EXPECT_EQ(retries(), 1);
+    EXPECT_EQ(retries(), 2) << "the first goes to the crashed host, which is not yet suspected";
 }
 
 TEST_F(KeyedAsks, OutlastTheLossOfAMachineInTheirOrder) {
@@ -288,7 +288,7 @@ TEST_F(KeyedAsks, WaitOnTheNextHostOnlyForTheOtherHalfAndDoNotDenyTheirFirstTurn
     EXPECT_EQ(why.code, Errc::limit_reached) << "overloaded would say that it has not run";
     EXPECT_THAT(why.advice, testing::HasSubstr("may have run"));
     EXPECT_EQ(journal(), "1");
-    EXPECT_EQ(retries(), 1);
+    EXPECT_EQ(retries(), 2) << "one to the crashed host, and one to the next";
 }
 
 TEST_F(KeyedAsks, AreNotRetriedWhileAHostNamesNoTimeForItsReplies) {
@@ -532,9 +532,9 @@ private:
     sim::EntityKit kit_;
 };
 
-/// MUSTER_PAYMENT_HISTORIES=200 runs that many seeds.
+/// MUSTER_TEST_PAYMENT_HISTORIES=200 runs that many seeds.
 TEST(KeyedPayments, AllSucceedOnceThroughCrashesAndLeaves) {
-    const char* const histories = std::getenv("MUSTER_PAYMENT_HISTORIES");
+    const char* const histories = std::getenv("MUSTER_TEST_PAYMENT_HISTORIES");
     std::int64_t retries = 0;
     for (std::uint64_t seed = 1; seed <= (histories ? std::stoul(histories) : 3) && !HasFailure(); ++seed) {
         SCOPED_TRACE("seed " + std::to_string(seed));
