@@ -29,7 +29,7 @@ constexpr MetricRow entities_metrics[] = {
     {{"sharding.surveys"}, Kind::Counter, "searches of this coordinator for shards without a host"},
     {{"sharding.relays", "sharding.keys.returned"},
      Kind::Counter,
-     "batches of messages that this node sent to the holder of a [lent key], and lent keys that it has begun "
+     "batches of messages that this node sent to the lender of a [lent key], and lent keys that it has begun "
      "to return"},
     {{"sharding.censuses"}, Kind::Counter, "searches of this node for the lent keys of a lost shard"},
     {{"sharding.host.failing"},
