@@ -108,6 +108,20 @@ TEST(PostgresEncryption, NamesAFileOfThisMachineThatFailsAndNotTheDatabase) {
     EXPECT_THAT(load_from(url + "&sslcert=" + closed), FailsWith(Errc::permission_denied, "set HOME"));
 }
 
+/// The front end serves only TLS, so libpq's second attempt fails as if the server were away.
+TEST(PostgresEncryption, WaitsForTheServerIfOnlyThePreferredTlsFailsOnAFile) {
+    PostgresSite site;
+    const std::string closed = "/" + std::string(300, 'x') + "/.postgresql/postgresql.crt";
+    const auto store =
+        open_at(command("tls-front-url") + "&sslmode=prefer&sslcert=" + closed, {.call = 200ms});
+    Error error;
+    eventually([&] {
+        error = load_now(*store, owner(1)).error();
+        return error.advice.find("set HOME") != std::string::npos;
+    });
+    EXPECT_EQ(error.code, Errc::unreachable) << error.message();
+}
+
 TEST(PostgresEncryption, FollowsTheUsersSslmode) {
     PostgresSite site;
     const std::string url = beyond_loopback(site.location());
