@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // An application's tells: numbered by their sender, checked where they arrive.
-#include "node/node_internals.hpp"
 #include "state.hpp"
 #include "transport/teller.hpp"
 #include <algorithm>
@@ -39,7 +38,7 @@ TellResult tell_in_turn(const ClusterDaemonHandle& daemon, const Address& to, co
     switch (number % 4) {
     case 0: return daemon.route(to).tell_batch({&tell, 1}).last;
     case 1:
-    case 2: return teller_for(NodeInternals{daemon}.route(to))->tell(tell); // it leaves with its Teller
+    case 2: return teller_for(daemon.route(to))->tell(tell); // it leaves with its Teller
     default: return daemon.tell(to, tell);
     }
 }
