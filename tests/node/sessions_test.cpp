@@ -65,7 +65,9 @@ TEST(SessionEndObservers, KeepTheirOrderWhileEndedOnesAreForgotten) {
             observers.add([&called, number, capture](const SessionEnd&) { called.push_back(number); });
         if (number % 1000 == 7) kept.push_back(std::move(added));
     }
-    observers.notify({});
+    SessionEnd end;
+    end.unconfirmed = 1;
+    observers.notify(end);
     EXPECT_EQ(called, (std::vector{7, 1007, 2007}));
     EXPECT_LE(static_cast<std::size_t>(capture.use_count()), 1 + SweepThreshold::size_min);
 }
