@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Parses each C++ source that has changed since LAST_LINTED on its own, also a source that is exempt from lint.
+"""Parses each C++ source that has changed since LAST_PARSED on its own, also a source that is exempt from lint.
 
 A source that relies on the includes of another source in its unit breaks as soon as the units are divided differently.
 """
@@ -14,12 +14,14 @@ import not_run
 import source_files
 import syntax_check
 
+LAST_PARSED = '9c32c201'
+
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument('root', type=pathlib.Path)
     parser.add_argument('build', type=pathlib.Path, help='a configured build directory without precompiled headers')
-    parser.add_argument('--since', default=lint_new.LAST_LINTED, metavar='COMMIT')
+    parser.add_argument('--since', default=LAST_PARSED, metavar='COMMIT')
     parser.add_argument('--all', action='store_true', help='also the sources that have not changed')
     parser.add_argument('--always', action='append', default=[], metavar='FOLDER',
                         help='also the unchanged sources of this folder, without its subfolders')
