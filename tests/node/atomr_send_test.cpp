@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Tells to atomr-cluster nodes, and the settings of their links.
 #include "atomr_fixture.hpp"
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/use_awaitable.hpp>
 #include <gmock/gmock.h>
 
 namespace muster::test {
