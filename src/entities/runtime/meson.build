@@ -85,7 +85,7 @@ muster_actors_sources = files(
     'turns/turn_meter.cpp',
     'turns/turns.cpp',
 )
-# The demo builds this layer last, and would leave a second core idle with only one unit.
+# After the demo, this layer is built last, and would leave a second core idle with only one unit.
 half_of_actors = muster_actors_sources.length() / 2 + 1
 splits_actors = get_option('optimize_layers') and half_of_actors < unit_sources
 muster_actors_lib = static_library('muster_actors', muster_actors_sources,
