@@ -29,15 +29,15 @@ public:
 /// A backlog with a constant description.
 template <class AwaitedUntil>
 std::shared_ptr<LeaveBacklog> backlog_of(std::string description, AwaitedUntil end_of_wait) {
-    struct Backlog final : LeaveBacklog {
-        Backlog(std::string its_text, AwaitedUntil its_poll)
+    struct Described final : LeaveBacklog {
+        Described(std::string its_text, AwaitedUntil its_poll)
             : text(std::move(its_text)), poll(std::move(its_poll)) {}
         Instant awaited_until(Instant now) override { return poll(now); }
         std::string describe() const override { return text; }
         std::string text;
         AwaitedUntil poll;
     };
-    return std::make_shared<Backlog>(std::move(description), std::move(end_of_wait));
+    return std::make_shared<Described>(std::move(description), std::move(end_of_wait));
 }
 
 /// Accepted messages that a service keeps outside of mailboxes and the transport. The service itself fails

@@ -6,6 +6,7 @@
 
 The tests' builds have larger units than a user's build, and precompiled headers. Both hide missing includes.
 This check finds them in a fraction of the time that the user's build takes. It generates no code and links nothing.
+A warning fails its unit too, because users would see it.
 """
 import json
 import os
@@ -48,7 +49,8 @@ def main():
     entries = json.loads((build / 'compile_commands.json').read_text('utf-8'))
     if not entries:
         sys.exit(f'{build} has no units')
-    return syntax_check.run(build, {entry['output']: without_outputs(entry['command']) for entry in entries})
+    commands = {entry['output']: [*without_outputs(entry['command']), '-Werror'] for entry in entries}
+    return syntax_check.run(build, commands)
 
 
 if __name__ == '__main__':

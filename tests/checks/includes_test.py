@@ -54,6 +54,11 @@ class Includes(unittest.TestCase):
         self.write({'last.cpp': WITH_INCLUDE})
         self.expect('includes.py build', 2)
 
+    def test_a_warning_fails_its_unit(self):
+        self.write({'last.cpp': WITH_INCLUDE + 'void f() { int unused; }\n'})
+        self.shell('meson setup build')
+        self.expect('includes.py build', 2, ['liblayer.a.p/last.cpp.o'])
+
     def test_a_build_that_misses_an_object_fails_although_its_units_parse(self):
         self.write({'meson.build': PROJECT['meson.build'] + "static_library('whole', objects: 'unit.o')\n",
                     'unit.o': ''})

@@ -20,6 +20,8 @@ stage_debian-13() { fresh_root 13; }
 stage_packages() {
     can_make_roots || return
     check "the Debian packages build" "$logs/packages.build" src/tools/package || return
+    check "their build prints no warning" "$logs/packages.warnings" \
+        awk '/: warning: .*\[-W/ { print; found = 1 } END { exit found }' "$logs/packages.build"
     check "the packages work in a fresh root" "$logs/packages" env MUSTER_PACKAGES=build-packages \
         tests/portability/fresh_root.sh "$(cut -d. -f1 /etc/debian_version)" tests/portability/installed_packages.sh
 }

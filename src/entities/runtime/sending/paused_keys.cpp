@@ -72,9 +72,9 @@ PausedKeys::FullLine PausedKeys::full_line_for(const detail::ActorRequest& reque
         const auto found = keys_.find(request.key);
         if (found != keys_.end() && found->second.refuses(request.interleaves))
             return has_room(found->second.waiting, waiting_bytes_of(request, {})) ? FullLine::None
-                                                                                  : FullLine::Key;
+                                                                                  : FullLine::OfKey;
     }
-    return is_shard_full_for(request, {}) ? FullLine::Shard : FullLine::None;
+    return is_shard_full_for(request, {}) ? FullLine::OfShard : FullLine::None;
 }
 
 bool PausedKeys::is_shard_full_for(const detail::ActorRequest& request, const Slice& large) const {

@@ -28,7 +28,7 @@ public:
     void tell(detail::ActorRequest request, Caller caller, Slice large = {},
               Router::LineLimit limit = Router::LineLimit::Applies);
     /// The line in which tell() would find too many bytes now.
-    enum class FullLine : std::uint8_t { None, Key, Shard };
+    enum class FullLine : std::uint8_t { None, OfKey, OfShard };
     FullLine full_line_for(const detail::ActorRequest& request) const;
     /// Fails the waiting tells.
     void stop();
