@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The reply that fails an ask (wire.md, Questions).
+/// The reply that fails an ask (wire.md, Asks).
 #include <cstdint>
 #include <muster/error.hpp>
 #include <string>
