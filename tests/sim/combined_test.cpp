@@ -208,7 +208,9 @@ TEST(CombinedScenario, CatchesAHealthyMemberThatIsDowned) {
     s.nodes = 8;
     s.fault_time = 80s;
     EXPECT_EQ(run(s).broken, std::nullopt);
-    s.strategy = "lease-majority"; // without an electorate, newcomers need not prove themselves
+    s.strategy = "lease-majority";
+    EXPECT_EQ(run(s).broken, std::nullopt);
+    s.strategy = "down-all";
     EXPECT_EQ(run(s).broken, "healthy-downed");
 }
 

@@ -44,6 +44,12 @@ TEST(LeaseBesideBrokenLinks, AFirewalledJoinerCostsNoMember) {
     expect_restarts({{15s, Kind::Start, {0}, {}, 0s, 0}, {15s, Kind::Partition, {0}, {1, 2, 3}, 30s, 0}}, 1);
 }
 
+TEST(LeaseBesideBrokenLinks, FirewalledJoinersThatOutnumberTheMembersCostNoneOfThem) {
+    const std::vector<std::size_t> joiners{3, 4, 5, 6};
+    expect_restarts({{15s, Kind::Start, joiners, {}, 0s, 0}, {15s, Kind::Partition, joiners, {2}, 30s, 0}},
+                    4);
+}
+
 TEST(LeaseBesideBrokenLinks, ACutBetweenTwoZonesCostsOneOfThem) {
     expect_restarts({{15s, Kind::Partition, {0, 1}, {2, 3}, 30s, 0}}, 2);
     expect_restarts({{15s, Kind::Partition, {0, 2}, {1, 3}, 30s, 0}}, 2);

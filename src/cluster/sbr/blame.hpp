@@ -73,6 +73,15 @@ struct Blame {
     bool leaves_majority = false;
 };
 
+/// How the Joining and WeaklyUp members that are not lost count for Blame::leaves_majority.
+enum class SbrJoiners : std::uint8_t {
+    Against, ///< another side may have moved them to Up, and count them as its own
+    Neutral, ///< for neither side, because a vote makes the decision safe (protocol.md §15.10)
+    /// As Neutral, because a lease makes the decision safe. They also explain their own broken links, as with
+    /// an electorate, and so do the newcomers.
+    AtFault,
+};
+
 /// The unreachable members that may be downed and of whom nothing was heard in the stable time, in
 /// UniqueAddress order.
 std::vector<UniqueAddress> unheard(const SbrModel& model);
@@ -80,9 +89,10 @@ std::vector<UniqueAddress> unheard(const SbrModel& model);
 /// Explains each suspicion in `explain` by an end that is sick, lost, Down or removed. `lost`: who may be,
 /// sorted; those are left out whom only sick or Down members call unreachable. `also`: further suspicions,
 /// which need no explanation and help to find it. `before`: earlier ones, which decide between tied members.
-/// Both lists are empty when Down members explain everything.
+/// `newcomers`: as StableView::newcomers(). Both lists are empty when Down members explain everything.
 Blame blame(const SbrModel& model, std::vector<UniqueAddress> lost, std::span<const Suspicion> explain,
-            std::span<const Suspicion> also = {}, std::span<const Suspicion> before = {});
+            std::span<const Suspicion> also = {}, std::span<const Suspicion> before = {},
+            SbrJoiners joiners = SbrJoiners::Against, std::span<const UniqueAddress> newcomers = {});
 
 /// What follows from `blame`: the strategy decides about the lost alone, as every other side will, and where
 /// this side stays the sick go, too. `indirect`: the strategy's verdict on the whole model, which such
@@ -106,8 +116,11 @@ enum class SbrIndirect : std::uint8_t {
 };
 
 /// The strategy's verdict; with SbrIndirect::Blamed an indirect one becomes verdict_on(). `withdrawn`:
-/// suspicions withdrawn since the unrest began; `before`: earlier ones.
+/// suspicions withdrawn since the unrest began; `before`: earlier ones. A verdict that needs the lease takes
+/// SbrJoiners::AtFault in place of `joiners`.
 DowningVerdict verdict_of(const DowningStrategy& strategy, const SbrModel& model, SbrIndirect indirect,
-                          std::span<const Suspicion> withdrawn = {}, std::span<const Suspicion> before = {});
+                          std::span<const Suspicion> withdrawn = {}, std::span<const Suspicion> before = {},
+                          SbrJoiners joiners = SbrJoiners::Against,
+                          std::span<const UniqueAddress> newcomers = {});
 
 } // namespace muster

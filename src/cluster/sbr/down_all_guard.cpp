@@ -83,8 +83,9 @@ DowningVerdict DownAllGuard::verdict(const StableView& view, Instant now) {
     lately.insert(lately.end(), withdrawn.begin(), withdrawn.end());
 
     if (view.blames() && found.decision != DowningDecision::DownAll && !lately.empty()) {
-        Blame few =
-            blame(model, lost_when_unstable(view, now), lately, {}, view.withdrawn().since(Instant::min()));
+        const SbrJoiners joiners = needs_lease(found.decision) ? SbrJoiners::AtFault : SbrJoiners::Against;
+        Blame few = blame(model, lost_when_unstable(view, now), lately, {},
+                          view.withdrawn().since(Instant::min()), joiners, view.newcomers());
         const bool is_safe = few.leaves_majority;
         found.decision = needs_lease(found.decision) ? DowningDecision::AcquireLeaseAndDownIndirectlyConnected
                                                      : DowningDecision::DownIndirectlyConnected;

@@ -5,7 +5,6 @@
 #include "cluster/protocol/electorate.hpp"
 #include "credible_model.hpp"
 #include "electorate.hpp"
-#include "joiner_count.hpp"
 #include <algorithm>
 #include <iterator>
 #include <utility>
@@ -267,7 +266,7 @@ DowningVerdict verdict_sparing_quorum(const DowningStrategy& strategy, SbrModel 
     std::vector<Suspicion> hints(withdrawn.begin(), withdrawn.end());
     for (const Suspicion& record : suspicions_of(model.reachability()))
         (sorted_contains(grounds.lost, record.subject) ? explain : hints).push_back(record);
-    Blame downed = blame_counting(SbrJoiners::Neutral, model, grounds.lost, explain, hints, before);
+    Blame downed = blame(model, grounds.lost, explain, hints, before, SbrJoiners::Neutral);
     if (!downed.leaves_majority || !is_quorum_without(strategy, model, downed, grounds.undecided))
         downed.sick.clear();
     if (!is_quorum_without(strategy, model, downed, grounds.undecided)) return {};

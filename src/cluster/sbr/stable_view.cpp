@@ -6,7 +6,6 @@
 #include "base/sorted_vector.hpp"
 #include "credible_model.hpp"
 #include "electorate.hpp"
-#include "joiner_count.hpp"
 #include <algorithm>
 #include <muster/cluster/sbr/runtime.hpp>
 #include <utility>
@@ -46,6 +45,8 @@ StableView::Applied StableView::apply(std::span<const ClusterEvent> events, Inst
     Applied applied;
     const std::uint64_t restarts_before = restarts_;
     const std::vector<UniqueAddress> spared_before = accused_by_joiners_only(model_);
+    if (model_.all_members().empty()) joined_at_ = now;
+    if (model_.reachability().is_all_reachable()) establish_newcomers(now);
     std::size_t arrivals_end = 0;
     for (std::size_t i = 0; i < events.size();) {
         stopped_ = stopped_ || is_own_end(events[i]);
@@ -136,6 +137,7 @@ std::size_t StableView::removed(std::span<const ClusterEvent> events, Applied& a
     may_have_settled_ = true;
     for (const Member& member : gone) {
         absent_.erase(member.unique_address());
+        up_since_.erase(member.unique_address());
         applied.removed.push_back(member.unique_address());
     }
     return gone.size();
@@ -156,6 +158,13 @@ void StableView::up(const Member& member, Instant now, Applied& applied, Effects
     if (model_.electorate()) return applied.up_with_electorate.push_back(member.unique_address());
     restart_stable(now);
     members_came_up_ = true;
+    if (now > joined_at_) up_since_.try_emplace(member.unique_address(), now);
+}
+
+/// A link that never worked has shown by then, also if a mass join has delayed its detection.
+void StableView::establish_newcomers(Instant now) {
+    const Duration proof_time = std::max(detection_max_, settings_.stable_after / 2);
+    std::erase_if(up_since_, [&](const auto& item) { return now - item.second > proof_time; });
 }
 
 void StableView::unreachable(const Member& member, Instant now) {
@@ -271,6 +280,12 @@ bool StableView::is_voter(const UniqueAddress& node) const {
     return model_.find(node) != nullptr || foreign_.contains(node);
 }
 
+std::vector<UniqueAddress> StableView::newcomers() const {
+    std::vector<UniqueAddress> nodes;
+    for (const auto& [node, since] : up_since_) nodes.push_back(node);
+    return nodes;
+}
+
 Duration StableView::patience() const {
     // At most a quarter more: a degraded loser must stop before the survivors' removal margin ends.
     const Duration stable = settings_.stable_after;
@@ -291,8 +306,8 @@ std::chrono::milliseconds StableView::stable_time_left_of(const Member& member, 
 
 DowningVerdict StableView::verdict_on_model(const SbrModel& model) const {
     const SbrJoiners joiners = counting_ == Counting::ForVote ? SbrJoiners::Neutral : SbrJoiners::Against;
-    return verdict_counting(joiners, *strategy_, model, indirect_, withdrawn_.since(changes_.first),
-                            withdrawn_.since(Instant::min()));
+    return verdict_of(*strategy_, model, indirect_, withdrawn_.since(changes_.first),
+                      withdrawn_.since(Instant::min()), joiners, newcomers());
 }
 
 bool StableView::has_quorum() const {

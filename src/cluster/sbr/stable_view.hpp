@@ -113,6 +113,9 @@ public:
     bool is_own_end(const ClusterEvent& event) const noexcept;
     /// In any data center.
     bool is_voter(const UniqueAddress& node) const;
+    /// The members that became Up without an electorate, and so without proof of their links, shortly before
+    /// the present accusations began (protocol.md §15.4). Sorted.
+    std::vector<UniqueAddress> newcomers() const;
 
     Instant stable_since() const noexcept { return stable_since_; }
     /// Stable-after, stretched by local health.
@@ -142,6 +145,7 @@ private:
     std::size_t removed(std::span<const ClusterEvent> events, Applied& applied);
     void joining(const Member& member, bool weakly_up, Effects& out);
     void up(const Member& member, Instant now, Applied& applied, Effects& out);
+    void establish_newcomers(Instant now);
     void unreachable(const Member& member, Instant now);
     void reachable(const Member& member, Instant now);
     void seen(const SeenChanged& event);
@@ -174,6 +178,8 @@ private:
     std::map<UniqueAddress, Absence> absent_;
     unsigned excuses_ = 0; ///< since everybody was reachable
     double degradation_ = 0;
+    Instant joined_at_{};                       ///< the members that were Up by then are no newcomers
+    std::map<UniqueAddress, Instant> up_since_; ///< of the newcomers
 };
 
 } // namespace muster

@@ -91,6 +91,67 @@ TEST(SbrRuntime, CarriesADecisionOutOnceItHasTheLease) {
     EXPECT_FALSE(runtime.is_waiting_for_lease());
 }
 
+// --- newcomers under lease-majority
+
+/// The members abc, of which a leads. The members defg become Up at 60 s.
+class NewcomersUnderALease : public testing::Test {
+protected:
+    NewcomersUnderALease() { resolver_.up(60'000, "defg"); }
+
+    /// All members still get the gossip.
+    void cut_from_c(std::int64_t ms, const std::string& others) {
+        Reachability table;
+        for (const UniqueAddress& other : nodes(others))
+            table = table.unreachable(node("c"), other).unreachable(other, node("c"));
+        resolver_.unreachable(ms, "c" + others);
+        resolver_.tell(ms, ReachabilityChanged{table});
+        resolver_.tell(ms, SeenChanged{false, nodes("abcdefg")});
+    }
+    std::string downs_at(std::int64_t ms, LeaseOutcome lease = LeaseOutcome::Held) {
+        resolver_.tick(ms);
+        resolver_.lease(ms, resolver_.all<effect::LeaseCheck>().at(0).generation, lease);
+        for (const auto& acquire : resolver_.all<effect::LeaseAcquire>())
+            resolver_.lease(ms, acquire.generation, lease);
+        return resolver_.take_downs();
+    }
+
+    Resolver resolver_ = three_nodes({.strategy = "lease-majority", .lease_implementation = "memory"});
+};
+
+TEST_F(NewcomersUnderALease, AreDownedForTheirBrokenLinksAlthoughTheyAreTheMajority) {
+    cut_from_c(70'000, "defg");
+    EXPECT_EQ(downs_at(91'000), "defg");
+}
+
+TEST_F(NewcomersUnderALease, AreEstablishedAfterHalfOfStableAfter) {
+    cut_from_c(70'001, "defg");
+    EXPECT_EQ(downs_at(91'000), "c");
+}
+
+TEST_F(NewcomersUnderALease, AreSparedIfTheMemberIsBlamedForItsOtherLinks) {
+    cut_from_c(61'000, "bdefg");
+    EXPECT_EQ(downs_at(82'000), "c");
+}
+
+TEST_F(NewcomersUnderALease, AreDownedForALinkToAnExitingMember) {
+    resolver_.tell(60'500, MemberExited{member("c", S::Exiting)});
+    resolver_.unreachable(61'000, "d");
+    resolver_.tell(61'000, ReachabilityChanged{rows({{"c", "d"}})});
+    resolver_.tell(61'000, SeenChanged{false, nodes("abcdefg")});
+    EXPECT_EQ(downs_at(82'000), "d");
+}
+
+TEST_F(NewcomersUnderALease, AreBlamedByTheInstabilityGuardToo) {
+    cut_from_c(61'000, "def");
+    cut_from_c(80'000, "defg");
+    EXPECT_EQ(downs_at(97'000), "defg");
+}
+
+TEST_F(NewcomersUnderALease, SaveNoSideThatIsDeniedTheLease) {
+    cut_from_c(61'000, "defg");
+    EXPECT_EQ(downs_at(82'000, LeaseOutcome::NotHeld), "bcdefga");
+}
+
 // --- when
 
 TEST(SbrRuntime, TheLeaderDownsTheUnreachableOnceStable) {
