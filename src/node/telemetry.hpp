@@ -287,7 +287,7 @@ constexpr LogRow node_log_codes[] = {
      "the lease works, at start or again; `record_name` and `record_id` identify its record"},
     {{"node.lease.unsafe"},
      "warning",
-     "the lease file is on NFS with local locks, so both sides can acquire it"},
+     "the program's own lease works, but has reported the problem in `reason`"},
     {{"node.lease.lost"}, "warning", "this node no longer holds the lease"},
     {{"node.subscription.dropped"},
      "warning",

@@ -123,6 +123,13 @@ TEST_F(LeaseNode, DoesNotJoinWithALeaseThatCannotWorkAndSaysWhy) {
     EXPECT_TRUE(node.events.empty() || !node.snapshot().joined);
 }
 
+TEST_F(LeaseNode, JoinsWithALeaseThatWorksAndLogsItsWarning) {
+    lease->on_probe->error = io_error(false).error;
+    auto& node = world.start(0, config(0));
+    ASSERT_TRUE(world.run_until([&] { return node.snapshot().self_status() == MemberStatus::Up; }));
+    EXPECT_EQ(node.log->count("node.lease.unsafe"), 1U);
+}
+
 TEST_F(LeaseNode, SaysWhyItCouldNotStartAlsoToWhoAsksAfterItsEnd) {
     lease->on_probe = io_error(true);
     auto& node = world.start(0, config(0));

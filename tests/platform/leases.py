@@ -345,7 +345,7 @@ def tokens_and_permissions(options, folder):
 
 
 @case("file")
-def a_lease_file_on_nfs_with_local_locks_gets_a_warning(options, folder):
+def a_lease_file_on_nfs_with_local_locks_is_refused(options, folder):
     device = folder.stat().st_dev
     mountinfo, log = folder / "mountinfo", folder / "log"
     # The node gets a mount namespace of its own, in which this file replaces its mount table.
@@ -353,15 +353,18 @@ def a_lease_file_on_nfs_with_local_locks_gets_a_warning(options, folder):
     mountinfo.touch()
     if subprocess.run([*mocked, "true"], capture_output=True, check=False).returncode != 0:
         raise servers.NotRun(servers.Cause.NETNS, "unshare --mount or a bind mount in /proc is forbidden")
-    for mount_option, warnings in (("local_lock=none", 0), ("nolock", 1)):
-        mountinfo.write_text(f"2 1 {os.major(device)}:{os.minor(device)} / /mnt rw - nfs h:/x rw,{mount_option}\n")
-        command = node_command(options, f"127.0.0.1:{mp.free_ports(1)[0]}", ["--lease-file", folder / "lease"])
-        with contextlib.closing(mp.Node(mocked + command, log_path=log)) as node:
-            node.wait_event("MemberUp")
-            node.send("leave")
-            node.wait_exit(60)
-        assert log.read_text().count("node.lease.unsafe") == warnings, log.read_text()
-    assert "mounted with nolock" in log.read_text()
+    mount = f"2 1 {os.major(device)}:{os.minor(device)} / /mnt rw - nfs h:/x rw"
+    command = mocked + node_command(options, f"127.0.0.1:{mp.free_ports(1)[0]}", ["--lease-file", folder / "lease"])
+
+    mountinfo.write_text(f"{mount},nolock\n")
+    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60, check=False)
+    assert done.returncode == EXIT_CANNOT_START and "mounted with nolock" in done.stderr, done
+
+    mountinfo.write_text(f"{mount},local_lock=none\n")
+    with contextlib.closing(mp.Node(command, log_path=log)) as node:
+        node.wait_event("MemberUp")
+        node.send("leave")
+        node.wait_exit(60)
 
 
 if __name__ == "__main__":

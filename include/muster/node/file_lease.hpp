@@ -20,7 +20,7 @@ class LeaseWorker;
 /// owner, a serial that grows with each grant and renewal, and the time to live (protocol.md §15.3). Clocks
 /// of two machines are never compared: a grant has expired once this process has seen its serial unchanged
 /// for a whole time to live by its own monotonic clock. The owner counts its grant by its own clock, from
-/// before the write.
+/// before the write. On NFS with local locks, every operation fails permanently with Errc::not_supported.
 ///
 /// All file work runs on a thread of the lease's own, `muster-lease`, started by the first operation: a file
 /// system that hangs blocks that thread and no other. `done` is called there. With `queue_max` operations

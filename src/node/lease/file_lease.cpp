@@ -256,15 +256,16 @@ LeaseAnswer FileLease::File::run_unlocked(Operation operation) {
                       error == EWOULDBLOCK ? "another process keeps it locked"
                                            : "its file system must support flock");
     }
-    LeaseAnswer answer = run_locked(file.get(), operation);
-    if (answer.outcome == LeaseOutcome::Failed || std::exchange(mount_is_checked, true)) return answer;
-    if (const auto option = local_lock_option(file.get()))
-        answer.error = Error{Errc::not_supported,
-                             "locking lease file " + path + " across machines",
-                             "it is on NFS mounted with " + *option +
-                                 ", so both sides of a partition can get the lease: remove that mount option",
-                             {}};
-    return answer;
+    if (const auto option = mount_is_checked ? std::nullopt : local_lock_option(file.get()))
+        return LeaseAnswer::failed(
+            Error{Errc::not_supported,
+                  "locking lease file " + path + " across machines",
+                  "it is on NFS mounted with " + *option +
+                      ", so both sides of a partition could get the lease: remove that mount option",
+                  {}},
+            true);
+    mount_is_checked = true;
+    return run_locked(file.get(), operation);
 }
 
 std::optional<LeaseAnswer> FileLease::File::read(int descriptor, Content& content) const {
