@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// DroppedSubscriptions: warns of a subscription that ends in the loop iteration that made it, and has
-/// delivered nothing. Its program has probably not kept the handle.
+/// DroppedSubscriptions: warns of a subscription whose handle is destroyed or overwritten in the loop
+/// iteration that made it, before it has delivered anything. Its program has probably not kept the handle.
 #include "base/once_a_minute.hpp"
 #include "send_budget.hpp"
 #include <muster/net/runtime.hpp>
@@ -13,13 +13,22 @@ namespace muster::net {
 /// Thread-safe.
 class DroppedSubscriptions {
 public:
-    /// Outside a loop there are no iterations, so a subscription must also end within this time.
-    static constexpr std::chrono::seconds lifetime_max_outside_loop{1};
+    /// Outside a loop there are no iterations, so a subscription must also end within this time. A discarded
+    /// handle lives for microseconds, and a thread that waits for a message keeps it for longer.
+    static constexpr std::chrono::microseconds lifetime_max_outside_loop{500};
 
-    /// When and where a subscription was made.
+    /// Counts the operations that this thread has started with use_future. Each ends an iteration, because
+    /// the thread waits for it, however briefly.
+    static std::uint64_t& started_futures() noexcept {
+        static thread_local std::uint64_t count = 0;
+        return count;
+    }
+
+    /// When and where a subscription was made. Take it last, so that subscribing adds nothing to the
+    /// lifetime.
     struct Start {
         static Start now(const Runtime& runtime) noexcept {
-            return {std::this_thread::get_id(), SendBudget::of_this_thread().number(),
+            return {std::this_thread::get_id(), SendBudget::of_this_thread().number() + started_futures(),
                     runtime.monotonic_now()};
         }
 
@@ -28,7 +37,7 @@ public:
         Instant time{};
     };
 
-    /// The calling thread ends a subscription to `subject` that has delivered nothing.
+    /// The calling thread discards a subscription to `subject` that has delivered nothing.
     void on_end_without_delivery(const Start& start, Runtime& runtime, std::string subject) {
         const Start end = Start::now(runtime);
         const bool is_in_loop = SendBudget::of_this_thread().loop() != nullptr;

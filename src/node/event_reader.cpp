@@ -56,7 +56,7 @@ public:
 
     void close() noexcept {
         std::unique_lock lock{mutex_};
-        subscription_.unsubscribe();
+        subscription_ = {}; // unsubscribe() would hide a reader that was not kept
         wake_if_ready(std::move(lock));
     }
 

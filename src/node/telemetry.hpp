@@ -291,9 +291,9 @@ constexpr LogRow node_log_codes[] = {
     {{"node.lease.lost"}, "warning", "this node no longer holds the lease"},
     {{"node.subscription.dropped"},
      "warning",
-     "a subscription `to` cluster events or to a topic has ended in the loop iteration that made it (outside "
-     "a loop, within 1 s), and has delivered nothing; its handle was probably not kept; at most once a "
-     "minute for each of the two"},
+     "the handle of a subscription `to` cluster events or to a topic was destroyed or overwritten in the "
+     "loop iteration that made it (outside a loop, within 0.5 ms), before it had delivered anything; it was "
+     "probably not kept; at most once a minute for each of the two"},
     {{"node.subscriber.threw"}, "warning", "an application callback threw `what`"},
     {{"node.pod.alone"},
      "warning",

@@ -38,11 +38,12 @@ struct Subscribers::Subscriber final : Registration::Entry {
         mailbox.end();
         if (coroutine) coroutine->end();
         if (queue) queue->close();
-        if (const auto table = owner.lock()) {
-            table->remove(*this);
-            table->warn_if_dropped(*this);
-        }
+        if (const auto table = owner.lock()) table->remove(*this);
         consumer_use.reset();
+    }
+    void discard() noexcept override {
+        if (const auto table = owner.lock()) table->warn_if_dropped(*this);
+        end();
     }
     void wait() noexcept override {
         wait_for_on_error();
@@ -114,9 +115,7 @@ result<Registration> Subscribers::add(const std::string& topic, TopicFilter::OnE
                                       Recipient recipient) {
     const auto subscriber =
         std::make_shared<Subscriber>(weak_from_this(), topic, std::move(on_error), std::move(recipient));
-    services_.with_runtime(
-        [&](net::Runtime& runtime) { subscriber->start = net::DroppedSubscriptions::Start::now(runtime); });
-    const std::scoped_lock lock{mutex_};
+    std::unique_lock lock{mutex_};
     if (has_stopped_) return topics_stopped();
     if (filter_error_ && is_filter(topic)) return *filter_error_;
     if (topics_.size() == Topics::subscribed_max && !topics_.contains(topic))
@@ -133,6 +132,9 @@ result<Registration> Subscribers::add(const std::string& topic, TopicFilter::OnE
         filters_.add(topic);
         on_change_(topic, true);
     }
+    lock.unlock();
+    services_.with_runtime(
+        [&](net::Runtime& runtime) { subscriber->start = net::DroppedSubscriptions::Start::now(runtime); });
     return Registration{subscriber};
 }
 

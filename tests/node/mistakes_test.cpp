@@ -80,13 +80,14 @@ TEST_F(Mistakes, ASubscriptionToEventsThatIsNotKeptIsNamedOnceAMinute) {
             events.subscribe(EventCategory::Member, ignore, ClusterEventBus::InitialState::Events);
     };
     EXPECT_EQ(warnings_after(look_once), 0U);
+    EXPECT_EQ(warnings_after([&] { events.subscribe(ignore).unsubscribe(); }), 0U);
 
     EXPECT_EQ(warnings_after([&] { const auto local = events.subscribe(ignore); }), 1U);
     EXPECT_EQ(warnings_after([&] { const auto local = events.subscribe(ignore); }), 1U);
     EXPECT_EQ(warnings_after([&] { const auto local = events.read(); }), 2U);
 }
 
-TEST_F(Mistakes, ASubscriptionOfAThreadWithoutALoopIsNamedOnlyIfItEndsSoon) {
+TEST_F(Mistakes, ASubscriptionOfAThreadWithoutALoopIsNamedOnlyIfItEndsAtOnce) {
     form();
     const auto warnings_after = [&](Duration lifetime) {
         // The simulation's own thread runs loops.
@@ -103,8 +104,8 @@ TEST_F(Mistakes, ASubscriptionOfAThreadWithoutALoopIsNamedOnlyIfItEndsSoon) {
         other.join();
         return nodes[0]->log->count("node.subscription.dropped");
     };
-    EXPECT_EQ(warnings_after(2s), 0U);
-    EXPECT_EQ(warnings_after(10ms), 1U);
+    EXPECT_EQ(warnings_after(1ms), 0U);
+    EXPECT_EQ(warnings_after(Duration::zero()), 1U);
 }
 
 TEST_F(Mistakes, ADownOfANonMemberIsNamedOnceAMinuteUnlessItWasJustRemoved) {

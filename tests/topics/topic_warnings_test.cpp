@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The warnings of losses that a program can easily overlook.
 #include "topic_fixture.hpp"
+#include <boost/asio/use_future.hpp>
 
 namespace muster::test::topic_warnings {
 namespace {
@@ -56,6 +57,11 @@ TEST_F(TopicWarnings, ASubscriptionThatIsNotKeptGetsOneAMinute) {
     keep(topics[1]->subscribe("kept", [](const Delivery&) {}));
     world.network.run_for(10ms);
     kept.clear();
+    topics[1]->subscribe("ended", [](const Delivery&) {}).value().end();
+    {
+        const auto brief = topics[1]->subscribe("brief", [](const Delivery&) {}).value();
+        const auto known = topics[1]->async_subscribed("brief", 1s, boost::asio::use_future);
+    }
     EXPECT_EQ(warnings(), 0U);
 
     for (int i = 0; i < 3; ++i) topics[1]->subscribe("news", [](const Delivery&) {}).value();

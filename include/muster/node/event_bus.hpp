@@ -89,7 +89,7 @@ struct CurrentClusterState {
 class SubscriptionHandle {
 public:
     SubscriptionHandle() noexcept = default;
-    ~SubscriptionHandle() { unsubscribe(); }
+    ~SubscriptionHandle() { end(EventCategory::All | EventCategory::Suspicion); }
     SubscriptionHandle(SubscriptionHandle&& other) noexcept : subscription_(std::move(other.subscription_)) {}
     SubscriptionHandle& operator=(SubscriptionHandle&& other) noexcept;
 
@@ -104,6 +104,9 @@ private:
     friend class ClusterEventBus;
     struct Subscription;
     explicit SubscriptionHandle(std::shared_ptr<Subscription> s) noexcept : subscription_(std::move(s)) {}
+    /// As unsubscribe(), but it does not show that the program has kept the handle.
+    void end(EventCategory categories) noexcept;
+
     std::shared_ptr<Subscription> subscription_;
 };
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "future_watch.hpp"
 
+#include "net/dropped_subscriptions.hpp"
 #include <boost/asio/execution/context.hpp>
 #include <boost/asio/execution_context.hpp>
 #include <muster/node/completion.hpp>
@@ -59,6 +60,7 @@ bool FutureWatch::warn_if_current() {
 }
 
 void detail::note_future(const boost::asio::any_io_executor& loop) {
+    ++net::DroppedSubscriptions::started_futures();
     if (loop) FutureWatch::note(&boost::asio::query(loop, boost::asio::execution::context));
 }
 
