@@ -92,7 +92,8 @@ public:
     void expect(const UniqueAddress& node);
     void renew_incarnation(Uid uid);
     void shutdown(Instant deadline, UniqueFunction<void()> done);
-    /// The transport is destroyed: aborts everything; the coroutines keep the Hub until they have ended.
+    /// The transport or its Runtime is destroyed: aborts everything; the coroutines keep the Hub until they
+    /// have ended.
     void abandon();
 
     /// The first step of start(): gives `control` to the node, and offers the features of its services.

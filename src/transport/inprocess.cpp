@@ -8,10 +8,15 @@
 #include "net/runtime_gate.hpp"
 #include <atomic>
 #include <boost/asio/co_spawn.hpp>
+#include <boost/asio/execution/context.hpp>
+#include <boost/asio/execution_context.hpp>
+#include <boost/asio/query.hpp>
 #include <chrono>
 #include <exception>
+#include <mutex>
 #include <utility>
 #include <variant>
+#include <vector>
 
 namespace muster {
 namespace {
@@ -30,16 +35,34 @@ TcpTransportOptions in_process_options() {
     return options;
 }
 
-/// A Hub's destructor would use its Runtime. So this closes its routes, frees its sink and its queued tells,
-/// and keeps the rest.
-void retire_without_runtime(std::shared_ptr<transport::Hub> hub) {
-    hub->lifeline->cut();
-    hub->table().seal_routes();
-    for (const auto& association : hub->table().all())
-        association->tells().for_each([](transport::LaneQueue& queue) { queue.drop_queued(); });
-    hub->sink.reset();
-    keep_for_ever(std::move(hub));
-}
+/// Abandons the Hubs of a loop when that begins to destroy its work. An abandoned Hub needs its Runtime no
+/// more, so its transport may be destroyed later.
+class InProcessHubs final : public boost::asio::execution_context::service {
+public:
+    static inline boost::asio::execution_context::id id;
+    explicit InProcessHubs(boost::asio::execution_context& context) : service(context) {}
+
+    /// Any thread.
+    static void add(const std::shared_ptr<transport::Hub>& hub) {
+        auto& self = boost::asio::use_service<InProcessHubs>(
+            boost::asio::query(hub->runtime.executor(), boost::asio::execution::context));
+        const std::scoped_lock lock{self.mutex_};
+        std::erase_if(self.hubs_, [](const auto& known) { return known.expired(); });
+        self.hubs_.push_back(hub);
+    }
+
+private:
+    void shutdown() override {
+        std::unique_lock lock{mutex_};
+        const auto hubs = std::exchange(hubs_, {});
+        lock.unlock();
+        for (const auto& known : hubs)
+            if (const auto hub = known.lock()) hub->abandon();
+    }
+
+    std::mutex mutex_;
+    std::vector<std::weak_ptr<transport::Hub>> hubs_;
+};
 
 /// Passes tells on until its gate closes.
 class GatedSink final : public RemoteMessageSink {
@@ -123,6 +146,7 @@ InProcessClusterTransport::create(std::shared_ptr<InProcessRegistry> registry, n
     hub->pipes = registry->pipes_;
     // A link may open before a daemon has added its services.
     hub->identity.set_offer({.features = wire::features_known});
+    InProcessHubs::add(hub);
     return std::unique_ptr<InProcessClusterTransport>{
         new InProcessClusterTransport{std::move(hub), std::move(inbox)}};
 }
@@ -132,7 +156,7 @@ InProcessClusterTransport::~InProcessClusterTransport() {
     if (impl_->fork_stamp.is_orphaned()) return;
     inbox_->listener.close();
     inbox_->calls.close();
-    const bool has_runtime = inbox_->runtime_gate->pass([this](net::Runtime& runtime) {
+    inbox_->runtime_gate->pass([this](net::Runtime& runtime) {
         if (inbox_->starter == Inbox::Starter::Handler && !inbox_->has_shut_down) return;
         Impl& hub = *impl_;
         runtime.post(
@@ -143,7 +167,6 @@ InProcessClusterTransport::~InProcessClusterTransport() {
                                       [inbox, kept = std::move(rest)](const std::exception_ptr&) {});
             });
     });
-    if (!has_runtime) retire_without_runtime(std::move(impl_));
 }
 
 void InProcessClusterTransport::start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> sink) {

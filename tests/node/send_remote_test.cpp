@@ -267,10 +267,14 @@ TEST_F(SendRemote, ATransportMayOutliveItsRuntime) {
     send_burst(*ada, 1, 100);
     network.run_for(1s);
     const TellRoute route = ada->route(at("bob"));
+    const Tell large = next_tell(std::size_t{1} << 20U);
+    while (ada->tell(at("eve"), large) == TellResult::Queued) {
+    }
+    ASSERT_TRUE(static_cast<bool>(ada->tell_when_room(at("eve"), large, [kept = recorded](TellResult) {})));
     brief.reset();
     ada.reset();
     EXPECT_EQ(route.tell({.target_path = "/user/a"}), TellResult::NoRoute);
-    EXPECT_EQ(recorded.use_count(), 1);
+    EXPECT_EQ(recorded.use_count(), 1) << "neither the sink nor the callback of the waiting tell is kept";
     network.run_for(1s);
     expect_burst_delivered();
     EXPECT_EQ(registry->size(), 1U);

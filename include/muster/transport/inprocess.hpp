@@ -43,7 +43,7 @@ public:
     create(std::shared_ptr<InProcessRegistry> registry, net::Runtime& runtime, UniqueAddress self);
     /// Leaves the registry. Any thread, except that after start() it needs the Runtime's thread, a stopped
     /// Runtime or a completed shutdown(). Without start(), the accepted tells are still delivered, and the
-    /// inbox and its sink get no further call.
+    /// inbox and its sink get no further call. It may be destroyed after its Runtime, whose end aborts it.
     ~InProcessClusterTransport() override;
 
     void start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> sink) override;

@@ -18,7 +18,9 @@ AssociationTable::AssociationTable(Context& context, const AssociationServices& 
     : context_(context), services_(services), count_(context.budgets, &NodeBudgets::associations) {}
 
 AssociationTable::~AssociationTable() {
-    context_.counters.associations.add(-static_cast<std::int64_t>(table_.size()));
+    context_.runtime_gate->pass([this](net::Runtime&) {
+        context_.counters.associations.add(-static_cast<std::int64_t>(table_.size()));
+    });
 }
 
 std::shared_ptr<Association> AssociationTable::get(const Address& to) {

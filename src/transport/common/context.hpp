@@ -7,6 +7,7 @@
 #include "guard.hpp"
 #include "lifeline.hpp"
 #include "net/pipe.hpp"
+#include "net/runtime_gate.hpp"
 #include "net/turn_queue.hpp"
 #include "node_budgets.hpp"
 #include "own_identity.hpp"
@@ -57,12 +58,14 @@ private:
     bool expired_ = false;
 };
 
-/// Calls `fire` at a deadline that may change. Runtime's thread.
+/// Calls `fire` at a deadline that may change. Runtime's thread; it may be destroyed after its Runtime.
 class DeadlineTimer {
 public:
     DeadlineTimer(net::Runtime& runtime, UniqueFunction<void()> fire)
-        : runtime_(runtime), fire_(std::move(fire)) {}
-    ~DeadlineTimer() { set(std::nullopt); }
+        : runtime_(runtime), runtime_gate_(lifetime_gate(runtime)), fire_(std::move(fire)) {}
+    ~DeadlineTimer() {
+        if (is_set()) runtime_gate_->pass([this](net::Runtime&) { set(std::nullopt); });
+    }
     DeadlineTimer(const DeadlineTimer&) = delete;
     DeadlineTimer& operator=(const DeadlineTimer&) = delete;
     void set(const std::optional<Instant>& when);
@@ -70,6 +73,7 @@ public:
 
 private:
     net::Runtime& runtime_;
+    const std::shared_ptr<RuntimeGate> runtime_gate_;
     UniqueFunction<void()> fire_;
     std::optional<Instant> when_;
     net::TimerId timer_ = net::TimerId::None;
@@ -162,6 +166,8 @@ struct Context : std::enable_shared_from_this<Context> {
     std::shared_ptr<SessionAccount> account_of(const Address& peer) const;
 
     net::Runtime& runtime;
+    /// Guards `runtime` and `counters` in destructors, because an in-process transport may outlive them.
+    const std::shared_ptr<RuntimeGate> runtime_gate = lifetime_gate(runtime);
     const TcpTransportOptions options;
     const LinkLimits link_limits;
     Counters counters;
