@@ -194,8 +194,12 @@ constexpr MetricRow transport_metrics[] = {
      "queued when the transport closed, or gathered by a worker when its route closed"},
     {{"transport.tells.sent"},
      Kind::Counter,
-     "tells taken for writing, with local ones and without retransmissions"},
-    {{"transport.tells.delivered"}, Kind::Counter, "tells passed to the sink, with local ones"},
+     "tells, asks and replies taken for writing, with local ones and without retransmissions; it includes "
+     "muster's own for leases, watches, shards, topics and reports, so it can rise while the application "
+     "sends nothing"},
+    {{"transport.tells.delivered"},
+     Kind::Counter,
+     "tells, asks and replies passed to the node or its sink, with local ones and muster's own"},
     {{"transport.tells.copied"}, Kind::Counter, "payloads copied because sinks reached `retained_bytes_max`"},
     {{"transport.tells.refused.full", "transport.tells.refused.no_route",
       "transport.tells.refused.too_large"},
