@@ -44,9 +44,9 @@ public:
     Reachability(std::vector<Record> records, std::vector<Version> versions, const Reachability& like);
 
     /// The change rule of §4.2 by name. Terminated is final per observer.
-    Reachability unreachable(const UniqueAddress& observer, const UniqueAddress& subject) const;
-    Reachability reachable(const UniqueAddress& observer, const UniqueAddress& subject) const;
-    Reachability terminated(const UniqueAddress& observer, const UniqueAddress& subject) const;
+    [[nodiscard]] Reachability unreachable(const UniqueAddress& observer, const UniqueAddress& subject) const;
+    [[nodiscard]] Reachability reachable(const UniqueAddress& observer, const UniqueAddress& subject) const;
+    [[nodiscard]] Reachability terminated(const UniqueAddress& observer, const UniqueAddress& subject) const;
     Reachability change(const UniqueAddress& observer, const UniqueAddress& subject,
                         ReachabilityStatus status) const;
 
