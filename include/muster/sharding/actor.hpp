@@ -70,8 +70,8 @@ void EntityContext::remind_every(std::string_view name, const Message& message,
 /// counted once the starts on one host have failed for a minute, or if 512 MiB wait for the type on that
 /// loop. No entity starts without its stored state.
 ///
-/// An exception of on_stop is logged, and the state still moves. There is no on_stop in a crash or after a
-/// failure.
+/// An exception of on_stop is logged, and the state still moves. There is no on_stop in a crash, after a
+/// failure, or while the node's lease is not valid.
 ///
 /// An entity moves only between its turns. On the new host it starts with its next message, or at once if it
 /// has timers. The messages to a stopping entity wait for its successor. So its on_stop must not await an ask

@@ -50,10 +50,6 @@ ActorHost::ActorHost(ActorContext& context, std::shared_ptr<ActorLoop> loop, std
     : CellHost(context, std::move(loop), index), shards_(context.options.count), lender_(*this),
       borrower_(*this) {
     this->loop().runtime().fill_entropy(std::as_writable_bytes(std::span{&seed_, 1}));
-    this->loop().on_waiting([this] {
-        for (Shard shard = 0; this->context().is_halted && shard < shards_.size(); ++shard)
-            save_during_lapse(shard);
-    });
 }
 
 ActorHost::~ActorHost() {
@@ -349,21 +345,20 @@ void ActorHost::close_cells(Shard shard, UniqueFunction<void()> done) {
     }
     if (hosted.cells == 0) return done();
     hosted.on_closed = std::move(done);
-    save_during_lapse(shard);
 }
 
-/// The lapse may outlast this node. No code of an entity may run meanwhile, but the store fences a write.
-void ActorHost::save_during_lapse(Shard shard) {
-    if (!shards_[shard].on_closed || loop().has_lease() || context().group->hosting().has_lease_expired())
-        return;
-    walk(shard, [this, shard, next = std::size_t{0}](net::TimeBudget& budget) mutable {
-        for (const auto slots = shards_[shard].table->slots(); next < slots.size() && !loop().has_lease();
-             ++next) {
-            if (budget.is_over()) return false;
-            if (slots[next].entity) cell_in(slots[next]).save_before_stop();
-        }
-        return true;
-    });
+void ActorHost::save_during_lapse() {
+    for (Shard shard = 0; shard < shards_.size(); ++shard) {
+        if (shards_[shard].cells == 0) continue;
+        walk(shard, [this, shard, next = std::size_t{0}](net::TimeBudget& budget) mutable {
+            const auto slots = shards_[shard].table->slots();
+            for (; next < slots.size() && !loop().has_lease(); ++next) {
+                if (budget.is_over()) return false;
+                if (slots[next].entity) cell_in(slots[next]).save_before_stop();
+            }
+            return true;
+        });
+    }
 }
 
 void ActorHost::discard(Shard shard, const Error& why) {

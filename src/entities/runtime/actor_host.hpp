@@ -41,6 +41,9 @@ public:
     std::string take_state(Shard shard) { return shards_[shard].table->take_unloaded(); }
     /// Ends the shard for good: its entities handle their letters and stop. Then it calls `done`.
     void close(Shard shard, UniqueFunction<void()> done);
+    /// For a node that stops without a valid lease, which may never return. No code of an entity may run
+    /// meanwhile, but its changed state may be written, because the store fences that write.
+    void save_during_lapse();
     /// Destroys the shard's entities as they are.
     void discard(Shard shard, const Error& why);
 
@@ -100,7 +103,6 @@ private:
     bool end_some(Shard shard, net::TimeBudget& budget);
     void stop_or_lend(Shard shard, EntityTable::Slot& slot);
     void close_cells(Shard shard, UniqueFunction<void()> done);
-    void save_during_lapse(Shard shard);
     void sweep_some();
     /// True if it has emptied the slot.
     bool sweep(Hosted& hosted, EntityTable::Slot& slot);

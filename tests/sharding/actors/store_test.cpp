@@ -300,6 +300,62 @@ TEST_F(StopDuringALapse, SavesTheStatesAlsoIfItBeginsWhileTheEntitiesStop) {
     expect_only_a_lapse();
 }
 
+/// The stop begins this many milliseconds after the crash of the other two hosts: before the lapse of the
+/// lease, during it, and after the expiry.
+class StopAfterTheOtherHosts : public Stored, public testing::WithParamInterface<int> {};
+INSTANTIATE_TEST_SUITE_P(, StopAfterTheOtherHosts, testing::Values(0, 1000, 6000));
+
+TEST_P(StopAfterTheOtherHosts, SavesEachWholeStateWhileItWaitsForThem) {
+    define_nap(5s);
+    for (std::size_t node = 0; node < 3; ++node) add_host();
+    ASSERT_TRUE(settle());
+    run_for(6s); // by then the shards are balanced, and the lease needs contact
+    const std::string idle = key_on(0);
+    const std::string busy = key_on(0, 1);
+    ASSERT_TRUE(add(idle, "x") && add(busy, "x"));
+    send(busy, with<Do>("nap"));
+    run_for(10ms);
+
+    crash(1);
+    crash(2);
+    run_for(std::chrono::milliseconds{GetParam()});
+    world[0].daemon().leave();
+    run_for(1s);
+    EXPECT_EQ(stored(idle), "x");
+    EXPECT_EQ(stored(busy), std::nullopt);
+    EXPECT_FALSE(scripts.stops.contains(idle));
+    EXPECT_TRUE(world.run_until([this] { return world[0].stopped.has_value(); }, 200s));
+}
+
+TEST_F(Stored, AStopDuringALapseSavesTheStateBesideAConstTurn) {
+    struct Peeker : Actor<Peeker, Add, Later> {
+        explicit Peeker(net::Runtime* runtime) : clock(runtime) {}
+        std::string on(const Add& add) { return state += add.text; }
+        awaitable<std::string> on(Later /*message*/) const {
+            auto nap = clock->sleep_for(5s);
+            const result<void> slept = co_await std::move(nap);
+            slept.value();
+            co_return state;
+        }
+        net::Runtime* clock;
+        std::string state;
+    };
+    for (std::size_t node = 0; node < 3; ++node) add_node();
+    net::Runtime* const clock = &*world[2].runtime;
+    const auto peekers = Actors<Peeker>::start(world[2].daemon(), options, clock).value();
+    ASSERT_TRUE(ask(peekers, "a", with<Add>("x")));
+    run_for(6s);
+    ASSERT_TRUE(peekers.tell("a", Later{}));
+    run_for(10ms);
+
+    isolate(2);
+    run_for(600ms);
+    world[2].daemon().leave();
+    run_for(1s);
+    EXPECT_EQ(stored("a"), "x");
+    EXPECT_TRUE(world.run_until([this] { return world[2].stopped.has_value(); }, 200s));
+}
+
 TEST_F(Stored, WhenAllNodesStopEachSavesHoweverLongItOutlastsTheOthers) {
     for (std::size_t node = 0; node < 3; ++node) add_host();
     ASSERT_TRUE(settle());

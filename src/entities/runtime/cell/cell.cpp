@@ -600,8 +600,14 @@ void Cell::end_entity() {
 
 /// After a failure the state stays unsaved, which the entity's stop or the end of the group reports.
 void Cell::save_before_stop() {
-    if (turns_ != 0 || !actor() || life_.is_discarded() || !saving().has_unsaved_state()) return;
-    run_task({.name = "stop", .needs_claim = false, .logs_exception = false, .needs_lease = false},
+    const bool is_whole =
+        turns_ == 0 || (turns_ == 1 && exclusive_ && exclusive_->access == detail::StateAccess::Reads);
+    if (!is_whole || !actor() || life_.is_discarded() || !saving().has_unsaved_state()) return;
+    run_task({.name = "stop",
+              .is_exclusive = false,
+              .needs_claim = false,
+              .logs_exception = false,
+              .needs_lease = false},
              write_state(), {});
 }
 

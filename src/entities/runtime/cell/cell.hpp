@@ -38,7 +38,7 @@ public:
     /// Whether a message was handled since the last call.
     bool take_use() noexcept;
     void on_shard_closing();
-    /// Writes a changed state unless a turn runs. It needs no lease, and the entity stays.
+    /// Writes a changed state, unless it may hold half of a turn. It needs no lease, and the entity stays.
     void save_before_stop();
     /// Passivates the entity, and runs the command before the next one starts.
     void submit(std::unique_ptr<KeyCommand> command);

@@ -63,11 +63,7 @@ void ActorLoop::ring_due() {
     timer_due_ = Instant::min(); // no set() schedules meanwhile
     const Instant start = now();
     for (auto budget = time_budget(); !is_stopped() && !alarms_.empty() && alarms_.begin()->due_ <= start;) {
-        if (!has_lease()) {
-            if (!std::exchange(is_waiting_, true) && on_waiting_) on_waiting_();
-            return schedule(start + lease_poll_interval);
-        }
-        is_waiting_ = false;
+        if (!has_lease()) return schedule(start + lease_poll_interval);
         if (budget.is_over()) break;
         Alarm& alarm = *alarms_.begin();
         alarm.cancel();

@@ -65,8 +65,6 @@ public:
     bool has_lease() const { return has_lease_(); }
     /// Alarms ring in the order of their times, and wait while the node has no lease.
     void set(Alarm& alarm, Instant due);
-    /// `action` runs inside calls() each time that alarms begin to wait for the lease.
-    void on_waiting(std::function<void()> action) { on_waiting_ = std::move(action); }
     /// Destroys a resumption that calls() has refused, and with it the coroutine. Its turn keeps the entity
     /// alive, but its destructors must not run while the stopping thread destroys the others, so it is put
     /// off.
@@ -81,8 +79,6 @@ private:
     const boost::asio::any_io_executor executor_;
     boost::asio::execution_context& context_;
     const std::function<bool()> has_lease_;
-    std::function<void()> on_waiting_;
-    bool is_waiting_ = false; ///< for the lease
     CallGate calls_;
     std::atomic<bool> has_entities_{true};
     boost::intrusive::multiset<Alarm, boost::intrusive::constant_time_size<false>> alarms_;

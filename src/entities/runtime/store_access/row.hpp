@@ -43,7 +43,8 @@ public:
     /// Without a state it erases.
     boost::asio::awaitable<void> write(std::optional<std::string> state);
     /// The same, but it waits while too many calls wait for the store, as when all entities stop at once.
-    boost::asio::awaitable<void> write_when_room(std::string state);
+    /// False if another write has begun meanwhile, which this older state then does not replace.
+    boost::asio::awaitable<bool> write_when_room(std::string state);
     /// Waits in the same way. It adds the base version and the shape. A row that is behind is a failure.
     /// All attempts have one version, so at most one takes effect.
     boost::asio::awaitable<CommitVerdict> commit(CheckedTurnChanges changes, Retry retry = {});

@@ -58,6 +58,8 @@ public:
         std::function<void(sharding::Shard)> on_running{};
         /// Once, before the shards end for good. `is_missed`: other members stay.
         std::function<void(bool is_missed)> on_halted{};
+        /// The node leaves or stops, and has shards but no valid lease. Again after each change of the lease.
+        std::function<void()> on_lapse_in_stop{};
         /// Whether keys that have not followed their shards still run, or with `expects_owners` are on their
         /// way.
         std::function<bool(bool expects_owners)> holds_keys{};
@@ -171,6 +173,7 @@ private:
     void halt_after_last_messages();
     bool may_send_to(const Impl& other, Instant now) const;
     void note_halt();
+    void note_lapse();
     void finish();
 
     // group_withdrawal.cpp: the withdrawal behind a broken link
@@ -268,6 +271,7 @@ private:
     bool is_confirmed_ = false;      ///< the owners have handled its last messages
     bool has_joined_rounds_ = false; ///< it routes through the rounds of the leave
     bool has_noted_halt_ = false;
+    bool has_noted_lapse_ = false; ///< since the lease last changed
     bool is_finished_ = false;
     sharding::FailedBegins failed_starts_;
     Registration failed_starts_expiry_;

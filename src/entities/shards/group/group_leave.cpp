@@ -198,6 +198,15 @@ void ShardGroup::Impl::note_halt() {
     extras_.on_halted(!core_->has_stopped_with_cluster());
 }
 
+/// A leaver cannot tell whether its successors are dead, so it goes on waiting for them. If they are, it is
+/// downed, which ends its lease. A halted group without a lease discards its shards at once.
+void ShardGroup::Impl::note_lapse() {
+    if (!extras_.on_lapse_in_stop || !core_ || !core_->has_shards()) return;
+    const bool is_stopping = core_->is_halted() ? !hosting_->has_lease_expired() : core_->is_leaving();
+    if (is_stopping && !hosting_->has_lease() && !std::exchange(has_noted_lapse_, true))
+        extras_.on_lapse_in_stop();
+}
+
 void ShardGroup::Impl::finish() {
     is_finished_ = true;
     takeover_.end();
