@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Shards that move while their keys are in a turn, and hosts that crash meanwhile.
+#include "entities/runtime/turns/call_chain.hpp"
 #include "probe_nodes.hpp"
 
 namespace muster::test {
@@ -53,6 +54,30 @@ TEST_F(Moves, TheShardMovesAtOnceAndAKeyFollowsWithItsMessagesWhenItsTurnEnds) {
     EXPECT_THAT(scripts.starts["a"], ElementsAre(StartReason::New, StartReason::Moved));
     EXPECT_TRUE(world.run_until([&] { return world[from].stopped.has_value(); }));
     EXPECT_EQ(total("sharding.keys.lent"), 1);
+}
+
+TEST_F(Moves, ALookupOfAKeptReplyIsNeitherMovedNorRelayed) {
+    options.count = 1;
+    define("quit", [](Probe& self) { self.passivate(); });
+    scripts.on_stop = [](Probe& self, StopReason) { return self.sleep(2s); };
+    std::vector<result<Answer>> outcomes;
+    const auto look_up = [&] {
+        fmt::memory_buffer chain;
+        sharding::append_chain(chain, {}, 0, {}, {}, 10s, "order-1");
+        const auto bytes = std::as_bytes(std::span{chain.data(), chain.size()});
+        std::vector<std::byte> payload(bytes.begin(), bytes.end());
+        sharding::rewrite_for_retry(payload, 10s, true);
+        types.at(0).group().async_ask(0, "a", {.manifest = Later::manifest, .payload = payload}, 10s,
+                                      [&](result<Answer> reply) { outcomes.push_back(std::move(reply)); });
+    };
+    form(2);
+    ASSERT_TRUE(run("a", "quit"));
+    look_up(); // it waits behind on_stop
+    move_away("a");
+    look_up();
+    run_for(11s);
+    const auto is_interrupted = FailsWith(Errc::reset, HasSubstr("its key is moving"));
+    EXPECT_THAT(outcomes, ElementsAre(is_interrupted, is_interrupted));
 }
 
 TEST_F(Moves, AMessageIsHandledOnceIfItsRelayIsRepeatedOrOvertakenByTheReturn) {

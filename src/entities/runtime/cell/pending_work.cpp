@@ -14,6 +14,15 @@ constexpr std::chrono::milliseconds admission_pause_min{10};
 /// would stay in memory, and start again for ever.
 constexpr std::chrono::minutes failing_start_wait_max{1};
 
+/// For a letter that would go to another host. One of 0.15.0 would run a lookup as a retry, possibly after a
+/// later ask that has committed. Its asker knows the hosts, and sends it again if that is safe.
+bool interrupt_if_lookup(const ActorContext& context, std::string_view key, const EntityLetter& letter) {
+    std::string_view chain = letter.chain;
+    if (take_idempotency_key(chain).empty() || !is_lookup_chain(chain)) return false;
+    context.drop(key, letter, {Errc::reset, {}, "a failover has interrupted it, and its key is moving"});
+    return true;
+}
+
 } // namespace
 
 PendingWork::PendingWork(CellHost& host, EntityPort& key)
@@ -42,6 +51,7 @@ void PendingWork::enqueue(EntityLetter letter) {
         letter.time = {host_.loop().now() + *timeout, *timeout};
         letter.chain.resize(chain.size());
     }
+    if (borrow && interrupt_if_lookup(host_.context(), key_.key(), letter)) return;
     backlog.push(std::move(letter), handler && handler->interleaves);
 }
 
@@ -226,6 +236,8 @@ void PendingWork::pack(EntityLetter& letter) const {
 
 KeyRecord PendingWork::take_record() {
     refused_.reset();
+    backlog.remove_if(
+        [this](const EntityLetter& one) { return interrupt_if_lookup(host_.context(), key_.key(), one); });
     KeyRecord record{std::exchange(inheritance, std::nullopt), std::exchange(borrow, std::nullopt),
                      backlog.take_all()};
     for (EntityLetter& letter : record.letters) pack(letter);
