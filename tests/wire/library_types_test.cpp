@@ -235,6 +235,27 @@ TEST(Comparators, OneThatWouldMergeElementsIsAnError) {
                                                                     {{9}, 4, ten, ten});
 }
 
+template <class Reader>
+void expect_merge_to_be_refused(const auto& written) {
+    const result<Reader> read = read_plainly<Reader>(plain_bytes(written));
+    ASSERT_FALSE(read);
+    EXPECT_NE(read.error().message().find("would lose elements"), std::string::npos);
+}
+
+TEST(Comparators, OneOfAnotherReleaseThatWouldMergeElementsIsAnError) {
+    struct SameTens {
+        std::size_t operator()(int a) const { return static_cast<std::size_t>(a / 10); }
+        bool operator()(int a, int b) const { return a / 10 == b / 10; }
+    };
+    struct LowerTens {
+        bool operator()(int a, int b) const { return a / 10 < b / 10; }
+    };
+    expect_merge_to_be_refused<std::set<int, LowerTens>>(std::set{1, 2});
+    expect_merge_to_be_refused<std::map<int, int, LowerTens>>(std::map<int, int>{{1, 0}, {2, 0}});
+    expect_merge_to_be_refused<std::unordered_set<int, SameTens, SameTens>>(std::set{1, 2});
+    EXPECT_EQ((read_plainly<std::set<int, LowerTens>>(plain_bytes(std::set{1, 12})).value().size()), 2U);
+}
+
 TEST(Comparators, AHeapKeepsTheOrderOfEqualPriorities) {
     struct ByTens {
         bool operator()(int a, int b) const { return a / 10 < b / 10; }
