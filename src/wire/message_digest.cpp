@@ -6,6 +6,11 @@
 ///
 /// A shape does not show what a serialize() writes, so the bytes of a class are one value. Its *form* is part
 /// of the column's name, and differs whenever two builds write other bytes for the same value.
+///
+/// The form also differs if one build writes two values with different numbers of objects. So a class has a
+/// further column for each *level* of its objects, which hashes their bytes without the objects inside them.
+/// Its name includes the versions down to that level. The bytes of a level decide which objects the next one
+/// has, so two values of one build have the same names down to the first level at which they differ.
 #include "message_digest.hpp"
 
 #include "archive_losses.hpp"
@@ -30,6 +35,11 @@ struct MessageDigest {
     std::uint64_t paths = 0; ///< the sum of all
     std::uint64_t whole = 0;
     std::map<std::uint32_t, std::uint32_t> columns{}; ///< sums, by the low bits of their names
+};
+
+struct DigestLevel {
+    std::uint64_t versions = 0; ///< the sum of their hashes
+    std::uint64_t sum = 0;
 };
 
 /// The finalizer of SplitMix64, over two numbers whose order counts.
@@ -86,6 +96,7 @@ public:
         } catch (...) { // a serialize() may throw anything; the turn reports that
             is_complete_ = false;
         }
+        std::ranges::sort(marks_, {}, &Mark::order);
     }
 
     /// Sums the versions of the objects in a class, which every appended field raises, and counts the
@@ -96,10 +107,20 @@ public:
         std::uint64_t form = 0;
         for (auto mark = std::ranges::lower_bound(marks_, begin, {}, &Mark::offset);
              mark != marks_.end() && mark->offset < begin + object.size(); ++mark) {
-            if (!mark->weight) return std::nullopt;
-            form += *mark->weight;
+            if (mark->kind == Mark::Kind::Skip) return std::nullopt;
+            if (mark->kind == Mark::Kind::Object) form += mark->number;
+            if (mark->kind == Mark::Kind::Enum && root_[mark->offset] == enum_number_marker)
+                form += std::uint64_t{1} << 32U;
         }
         return form;
+    }
+
+    /// For an object that has a form.
+    void add_levels(std::string_view object, std::uint64_t place, std::vector<DigestLevel>& levels) const {
+        const std::size_t begin = offset_of(object);
+        const Mark outer{Mark::Kind::Object, begin, begin, begin + object.size()};
+        auto next = std::ranges::lower_bound(marks_, outer.order(), {}, &Mark::order);
+        hash_own_bytes(outer, next, place, 0, levels);
     }
 
     bool begins_with_hashed_element(std::string_view bytes) const {
@@ -113,17 +134,57 @@ public:
 
 private:
     struct Mark {
+        /// An element of a hash table comes before the object or enum with which it begins.
+        enum class Kind : std::uint8_t { Element, Object, Enum, Skip };
+        std::pair<std::size_t, Kind> order() const noexcept { return {offset, kind}; }
+
+        Kind kind = Kind::Skip;
         std::size_t offset = 0;
-        std::optional<std::uint64_t> weight{}; ///< nothing at skipped fields
+        std::size_t content = 0; ///< the offset after an object's header and version
+        std::size_t end = 0;
+        std::uint64_t number = 0; ///< the version of an object, or the value of an enum
     };
 
-    void on_object(std::size_t offset, std::uint32_t written_version) override {
-        if (written_version != 0) marks_.push_back({offset, written_version});
+    void on_object(std::size_t begin, std::size_t fields, std::size_t end, std::uint32_t version) override {
+        marks_.push_back({Mark::Kind::Object, begin, fields, end, version});
     }
-    void on_skipped_fields(std::size_t offset) override { marks_.push_back({offset, std::nullopt}); }
-    void on_enum_number(std::size_t offset) override { marks_.push_back({offset, std::uint64_t{1} << 32U}); }
+    void on_skipped_fields(std::size_t offset) override { marks_.push_back({Mark::Kind::Skip, offset}); }
+    void on_enum(std::size_t begin, std::size_t end, std::uint64_t value) override {
+        marks_.push_back({Mark::Kind::Enum, begin, end, end, value});
+    }
     void on_hash_table_element(std::size_t begin, std::size_t end) override {
-        if (begin != end) element_ends_.emplace(begin, end);
+        if (begin == end) return;
+        element_ends_.emplace(begin, end);
+        marks_.push_back({Mark::Kind::Element, begin, begin, end});
+    }
+
+    /// Continues `hash` with the content of `outer`, but adds the objects in it to the levels from `depth`
+    /// on. Moves `next` past the marks inside `outer`.
+    std::uint64_t hash_own_bytes(const Mark& outer, std::vector<Mark>::const_iterator& next,
+                                 std::uint64_t hash, std::size_t depth,
+                                 std::vector<DigestLevel>& levels) const {
+        std::size_t at = outer.content;
+        std::uint64_t table = 0; // the sum of adjacent elements
+        const auto add_up_to = [&](std::size_t end) {
+            hash = digest_mix(hash + std::exchange(table, 0), hash_in_order(root_.substr(at, end - at)));
+        };
+        while (next != marks_.end() && next->offset < outer.end) {
+            const Mark& inner = *next++;
+            if (inner.kind != Mark::Kind::Element || inner.offset != at) add_up_to(inner.offset);
+            at = inner.end;
+            if (inner.kind == Mark::Kind::Element) {
+                table += hash_own_bytes(inner, next, hash, depth, levels);
+            } else if (inner.kind == Mark::Kind::Enum) {
+                hash = digest_mix(hash, inner.number);
+            } else {
+                const std::uint64_t own = hash_own_bytes(inner, next, hash, depth + 1, levels);
+                if (levels.size() <= depth) levels.resize(depth + 1);
+                levels[depth].versions += digest_mix(0, inner.number);
+                levels[depth].sum += own;
+            }
+        }
+        add_up_to(outer.end);
+        return hash;
     }
 
     std::size_t offset_of(std::string_view part) const noexcept {
@@ -149,7 +210,7 @@ private:
     }
 
     std::string_view root_;
-    std::vector<Mark> marks_;                         ///< by offset; at most two for each byte
+    std::vector<Mark> marks_;                         ///< in their order(); at most two for each byte
     std::map<std::size_t, std::size_t> element_ends_; ///< of hash tables, by their first byte
     bool is_complete_ = false;
 };
@@ -163,13 +224,20 @@ public:
     MessageDigest run() && {
         MessageDigest digest{.whole = visit(shape_.root(), root_, {})};
         std::vector<std::uint32_t> ambiguous; // another build may have only one of the two columns
+        const auto add = [&](std::uint64_t name, std::uint64_t sum) {
+            const auto [entry, is_new] =
+                digest.columns.emplace(static_cast<std::uint32_t>(name), static_cast<std::uint32_t>(sum));
+            if (!is_new) ambiguous.push_back(entry->first);
+        };
         for (const auto& [path, column] : columns_) {
             const std::uint64_t name = digest_mix(path, column.class_form);
-            digest.paths += name;
-            if (!column.has_values) continue;
-            const auto [entry, is_new] = digest.columns.emplace(static_cast<std::uint32_t>(name),
-                                                                static_cast<std::uint32_t>(column.sum));
-            if (!is_new) ambiguous.push_back(entry->first);
+            digest.paths += name; // without the levels, which 0.15.0 lacks
+            if (column.has_values) add(name, column.sum);
+            std::uint64_t level_name = path;
+            for (const DigestLevel& level : column.levels) {
+                level_name = digest_mix(level_name, level.versions);
+                add(level_name, level.sum);
+            }
         }
         for (const std::uint32_t name : ambiguous) digest.columns.erase(name);
         return digest;
@@ -180,6 +248,7 @@ private:
         bool has_values = false;
         std::uint64_t sum = 0;
         std::uint64_t class_form = 0;
+        std::vector<DigestLevel> levels{};
     };
     struct Position {
         std::uint64_t path = 0;
@@ -202,7 +271,7 @@ private:
         };
         if (node.kind == Enum) return add(number_of_enumerator(node, bytes));
         if (!ValueParts::is_compound(node)) return add(hash_in_order(bytes));
-        if (node.kind == Class) return add(visit_class(bytes, column));
+        if (node.kind == Class) return add(visit_class(bytes, at.place, column));
         if (node.kind == List && is_single_byte(shape_[node.parts.front()]))
             return add(trace().hash_of(bytes));
 
@@ -211,9 +280,10 @@ private:
         return digest_mix(head, visit_parts(node, parts, at));
     }
 
-    std::uint64_t visit_class(std::string_view bytes, Column& column) {
+    std::uint64_t visit_class(std::string_view bytes, std::uint64_t place, Column& column) {
         if (const auto form = trace().form_of(bytes)) {
             column.class_form += *form;
+            trace().add_levels(bytes, place, column.levels);
             return trace().hash_of(bytes);
         }
         // The bytes of a newer release may hold anything: further fields, enumerators or a hash table.

@@ -204,6 +204,31 @@ TEST(MessageDigest, EveryByteOfAClassCounts) {
     expect_refusal<std::vector<Item<0>>>(true, std::vector<Item<0>>(1), std::vector<Item<0>>(2));
 }
 
+TEST(MessageDigest, TheNumberOfObjectsInAClassCounts) {
+    using Legs = std::vector<OldLeg>;
+    expect_refusal<Legs>(true, Legs(2), Legs(3));
+    expect_refusal<Legs>(true, Legs(0), Legs(1));
+    expect_refusal<std::optional<OldLeg>>(true, std::nullopt, OldLeg{});
+    expect_refusal<std::variant<OldLeg, NewLeg>>(true, OldLeg{}, NewLeg{});
+    expect_refusal<Plain<OldPay>>(true, {{Legs(2)}}, {{Legs(3)}});
+    expect_refusal<std::pair<OldPay, NewPay>>(true, {{Legs(1)}, {}}, {{}, {std::vector<NewLeg>(1)}});
+    expect_refusal<std::unordered_map<int, OldPay>>(true, {{1, {Legs(2)}}}, {{1, {Legs(3)}}});
+    enum class Flags { None, Read, Write = 4 };
+    expect_refusal(true, Flags::Read, Flags::Write);
+}
+
+TEST(MessageDigest, AClassAcceptsItsRetryFromABuildWhoseStructsHaveGainedAField) {
+    using Old = Opaque<std::unordered_map<int, OldPay>>;
+    using New = Opaque<std::unordered_map<int, NewPay>>;
+    const Old first{{{1, {{{"bob", 5}}}}, {2, {}}, {3, {}}}};
+    const New retry{{{3, {}}, {2, {}}, {1, {{{"bob", 5, "rent"}}, 1}}}};
+    EXPECT_FALSE((is_refused<Old, New>(first, retry)));
+    EXPECT_FALSE((is_refused<New, Old>(retry, first)));
+    EXPECT_FALSE(is_refused<Old>(first, retry));
+    EXPECT_FALSE(is_refused<New>(first, retry));
+    EXPECT_TRUE((is_refused<Old, New>(first, New{{{1, {}}, {2, {}}, {4, {}}}})));
+}
+
 TEST(MessageDigest, AnEnumeratorThatHasGainedAnIndexIsTheSame) {
     enum class Before { Open, Paid = 2 };
     enum class After { Open, Reserved, Paid };
@@ -250,13 +275,22 @@ TEST(MessageDigest, NothingIsRefusedWithoutADigestOrAShape) {
     EXPECT_FALSE(wire::is_other_message(wire::digest_of_message(host<OldPay>(), pay), {&unknown}, "x"));
 }
 
-TEST(MessageDigest, IsAStoredFormat) {
+template <class T>
+std::string hex_digest(const T& message) {
     std::string hex;
-    for (const char byte :
-         wire::digest_of_message(host<OldPay>(), payload(OldPay{{{"a name of over 16 bytes", 5}}})))
+    for (const char byte : wire::digest_of_message(host<T>(), payload(message)))
         hex += {"0123456789abcdef"[static_cast<unsigned char>(byte) / 16],
                 "0123456789abcdef"[static_cast<unsigned char>(byte) % 16]};
-    EXPECT_EQ(hex, "e110cd8a12fd6c31edc18f9622806d8f277009ba7439611e4391b1cd3a0ee93a9d5c93f7b21a60b8");
+    return hex;
+}
+
+TEST(MessageDigest, IsAStoredFormat) {
+    const OldPay pay{{{"a name of over 16 bytes", 5}}};
+    EXPECT_EQ(hex_digest(pay),
+              "e110cd8a12fd6c31edc18f9622806d8f277009ba7439611e4391b1cd3a0ee93a9d5c93f7b21a60b8");
+    EXPECT_EQ(
+        hex_digest(Opaque<OldPay>{pay}),
+        "d6a0776e38bb48e698393592407ae39c0d3b3cc30864739538bb48e6407ae39c51cda95797cd89856dfce6935ae0e40e");
 }
 
 TEST(MessageDigest, DamagedBytesAreNoOtherMessageThanThemselves) {
