@@ -260,7 +260,7 @@ private:
     std::uint64_t visit(const Shape::Node& node, std::string_view bytes, Position at) {
         using enum Shape::Kind;
         if (node.kind == Unknown || at.depth == Shape::depth_max)
-            detail::refuse(0, "this value has no digest");
+            detail::refuse(0, "the shape does not describe this value");
         at.path = digest_mix(at.path, node.kind == Class ? 1 : 0);
         Column& column = columns_[at.path];
         const auto add = [&column, place = at.place](std::uint64_t value) {
@@ -326,23 +326,23 @@ private:
     std::map<std::uint64_t, Column> columns_; ///< by path
 };
 
-std::optional<MessageDigest> make_digest(MessageReader reader, std::string_view message) try {
-    if (reader.shape->root().kind == Shape::Kind::Unknown) return std::nullopt;
+/// A message that its shape does not describe has no paths, so only the same bytes are its retry.
+MessageDigest make_digest(MessageReader reader, std::string_view message) try {
+    if (reader.shape->root().kind == Shape::Kind::Unknown) return {.whole = hash_in_order(message)};
     return DigestWalk{reader, message}.run();
 } catch (const Failure&) {
-    return std::nullopt;
+    return {.whole = hash_in_order(message)};
 }
 
 } // namespace
 
 std::string digest_of_message(MessageReader reader, std::string_view message) {
-    auto digest = make_digest(reader, message);
-    if (!digest) return {};
-    while (digest->columns.size() > digest_columns_max) digest->columns.erase(digest->columns.begin());
+    MessageDigest digest = make_digest(reader, message);
+    while (digest.columns.size() > digest_columns_max) digest.columns.erase(digest.columns.begin());
     std::string bytes;
-    append_big_endian<std::uint64_t>(bytes, digest->paths);
-    append_big_endian<std::uint64_t>(bytes, digest->whole);
-    for (const auto& [name, sum] : digest->columns)
+    append_big_endian<std::uint64_t>(bytes, digest.paths);
+    append_big_endian<std::uint64_t>(bytes, digest.whole);
+    for (const auto& [name, sum] : digest.columns)
         append_big_endian<std::uint64_t>(bytes, std::uint64_t{name} << 32U | sum);
     return bytes;
 }
@@ -350,17 +350,16 @@ std::string digest_of_message(MessageReader reader, std::string_view message) {
 bool is_other_message(std::string_view digest, MessageReader reader, std::string_view message) {
     constexpr std::size_t word_bytes = sizeof(std::uint64_t);
     const std::size_t words = digest.size() / word_bytes;
-    const auto own = words < 2 ? std::nullopt : make_digest(reader, message);
-    if (!own) return false;
+    if (words < 2) return false;
+    const MessageDigest own = make_digest(reader, message);
 
     const auto word = [digest](std::size_t i) {
         return read_big_endian<std::uint64_t>(digest, i * word_bytes);
     };
-    if (word(0) == own->paths) return word(1) != own->whole;
+    if (word(0) == own.paths) return word(1) != own.whole;
     for (std::size_t i = 2; i < words; ++i) {
-        const auto column = own->columns.find(static_cast<std::uint32_t>(word(i) >> 32U));
-        if (column != own->columns.end() && column->second != static_cast<std::uint32_t>(word(i)))
-            return true;
+        const auto column = own.columns.find(static_cast<std::uint32_t>(word(i) >> 32U));
+        if (column != own.columns.end() && column->second != static_cast<std::uint32_t>(word(i))) return true;
     }
     return false;
 }

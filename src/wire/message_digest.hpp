@@ -4,8 +4,8 @@
 /// replies).
 ///
 /// Two builds may send the same request, and two builds may compare it. So a digest leaves out whatever they
-/// can disagree on: the fields that only one of them has, the order of a set, map or hash table, and the
-/// bytes of a specialised Serializer.
+/// can disagree on: the fields that only one of them has, and the order of a set, map or hash table. The
+/// bytes of a specialised Serializer cannot be taken apart, so all of them count.
 #include "shape.hpp"
 #include <muster/wire/archive.hpp>
 
@@ -17,10 +17,11 @@ struct MessageReader {
     void (*load)(IArchive&) = nullptr; ///< detail::load_and_discard; null if the shape is unknown
 };
 
-/// 16 bytes and 8 for each field, up to 512 KiB. Empty if the shape does not describe the message.
+/// 16 bytes and 8 for each field, up to 512 KiB.
 std::string digest_of_message(MessageReader reader, std::string_view message);
 
-/// True only if `message` is certainly not the one that has `digest`. Either build may have made that.
+/// True if `message` differs from the one that has `digest` in anything that counts. Either build may have
+/// made that digest.
 bool is_other_message(std::string_view digest, MessageReader reader, std::string_view message);
 
 } // namespace muster::wire

@@ -267,12 +267,16 @@ TEST(MessageDigest, AClassIsComparedUnlessItMayHaveGainedAField) {
     EXPECT_FALSE(is_refused<Bag<1>>(Bag<1>{}, Bag<0>{}));
 }
 
-TEST(MessageDigest, NothingIsRefusedWithoutADigestOrAShape) {
-    const std::string pay = payload(OldPay{{{"bob", 5}}});
-    EXPECT_FALSE(wire::is_other_message("", host<OldPay>(), pay));
+TEST(MessageDigest, NothingIsRefusedWithoutADigest) {
+    EXPECT_FALSE(wire::is_other_message("", host<OldPay>(), payload(OldPay{{{"bob", 5}}})));
+}
+
+TEST(MessageDigest, EveryByteOfAnotherSerializerCounts) {
     const wire::Shape unknown;
-    EXPECT_EQ(wire::digest_of_message({&unknown}, pay), "");
-    EXPECT_FALSE(wire::is_other_message(wire::digest_of_message(host<OldPay>(), pay), {&unknown}, "x"));
+    const std::string digest = wire::digest_of_message({&unknown}, "cents=12");
+    EXPECT_FALSE(wire::is_other_message(digest, {&unknown}, "cents=12"));
+    EXPECT_TRUE(wire::is_other_message(digest, {&unknown}, "cents=21"));
+    EXPECT_TRUE(wire::is_other_message(digest, {&unknown}, ""));
 }
 
 template <class T>
