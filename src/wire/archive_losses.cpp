@@ -4,6 +4,7 @@
 #include "object_table.hpp"
 #include <algorithm>
 #include <atomic>
+#include <muster/hash.hpp>
 #include <muster/wire/archive.hpp>
 #include <string_view>
 #include <utility>
@@ -14,6 +15,10 @@ namespace {
 thread_local ArchiveLosses* current_losses = nullptr;
 std::atomic<std::uint64_t> order_loss_count{0};
 
+std::uint32_t hash_of_place(std::uint64_t pointer, std::uint64_t place) {
+    return static_cast<std::uint32_t>(Hasher{"place"}.add(pointer).add(place).finish().low);
+}
+
 } // namespace
 
 ArchiveLosses::ArchiveLosses(SharedLinks links) noexcept
@@ -21,20 +26,24 @@ ArchiveLosses::ArchiveLosses(SharedLinks links) noexcept
 
 ArchiveLosses::~ArchiveLosses() { current_losses = outer_; }
 
-std::any* ArchiveLosses::note_saved_pointer(const void* type, const void* shared_object, bool is_mutable) {
+std::any* ArchiveLosses::note_saved_pointer(const void* type, std::uint32_t place, const void* shared_object,
+                                            bool is_mutable) {
     const std::uint64_t pointer = saved_pointers_++;
     if (shared_object == nullptr) return nullptr;
     SavedObject& object = saved_objects_.try_emplace(shared_object, SavedObject{type}).first->second;
     object.pointers.push_back(pointer);
+    object.places += hash_of_place(pointer, place);
     object.is_mutable = object.is_mutable || is_mutable;
     object.has_other_type = object.has_other_type || object.type != type;
     return object.pointers.size() == 1 ? &object.owner : nullptr;
 }
 
-std::any* ArchiveLosses::note_loaded_pointer(const void* type, std::span<const std::byte> bytes) {
+std::any* ArchiveLosses::note_loaded_pointer(const void* type, std::uint32_t place,
+                                             std::span<const std::byte> bytes) {
     const std::uint64_t pointer = loaded_pointers_++;
     if (!has_unused_links() || links_.firsts[next_link_].first != pointer) return nullptr;
     const std::uint64_t first = links_.firsts[next_link_++].second;
+    loaded_places_ += hash_of_place(pointer, place);
     const std::size_t digest =
         std::hash<std::string_view>{}({reinterpret_cast<const char*>(bytes.data()), bytes.size()});
     LoadedObject& object = loaded_objects_.try_emplace(first, LoadedObject{type, digest}).first->second;
@@ -51,6 +60,7 @@ std::optional<SharedLinks> ArchiveLosses::saved_links() const {
     for (const auto& [address, object] : saved_objects_) {
         if (!object.is_mutable || object.pointers.size() == 1) continue;
         if (object.has_other_type) return std::nullopt;
+        links.places += object.places;
         for (const std::uint64_t pointer : object.pointers)
             links.firsts.emplace_back(pointer, object.pointers.front());
     }
@@ -61,20 +71,27 @@ std::optional<SharedLinks> ArchiveLosses::saved_links() const {
 bool ArchiveLosses::do_links_fit() const noexcept {
     if (links_.firsts.empty()) return true;
     if (has_linked_other_type_) return false;
-    if (loaded_pointers_ == links_.pointers) return true;
+    // A skipped field can hold any number of pointers, so only those before it have a known number and place.
+    const std::uint64_t linked_end = links_.firsts.back().first + 1;
+    const bool has_same_places = links_.places == 0 || links_.places == loaded_places_;
+    if (links_.places != 0 && pointers_before_skip_.value_or(loaded_pointers_) >= linked_end)
+        return has_same_places;
+
+    if (loaded_pointers_ == links_.pointers) return has_same_places || !has_linked_other_bytes_;
     if (has_linked_other_bytes_) return false;
     if (loaded_pointers_ > links_.pointers) return links_.may_more_follow;
-    // A skipped field can hold any number of pointers, so only those before it have a known number.
-    const std::uint64_t needed = std::min(loaded_pointers_, links_.firsts.back().first + 1);
-    return pointers_before_skip_.value_or(0) >= needed;
+    return pointers_before_skip_.value_or(0) >= std::min(loaded_pointers_, linked_end);
 }
 
-std::any* detail::note_saved_pointer(const void* type, const void* shared_object, bool is_mutable) {
-    return current_losses ? current_losses->note_saved_pointer(type, shared_object, is_mutable) : nullptr;
+std::any* detail::note_saved_pointer(const void* type, std::uint32_t place, const void* shared_object,
+                                     bool is_mutable) {
+    return current_losses ? current_losses->note_saved_pointer(type, place, shared_object, is_mutable)
+                          : nullptr;
 }
 
-std::any* detail::note_loaded_pointer(const void* type, std::span<const std::byte> bytes) {
-    return current_losses ? current_losses->note_loaded_pointer(type, bytes) : nullptr;
+std::any* detail::note_loaded_pointer(const void* type, std::uint32_t place,
+                                      std::span<const std::byte> bytes) {
+    return current_losses ? current_losses->note_loaded_pointer(type, place, bytes) : nullptr;
 }
 
 void detail::note_skipped_fields() noexcept {

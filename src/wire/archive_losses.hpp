@@ -21,8 +21,9 @@ public:
     ArchiveLosses& operator=(const ArchiveLosses&) = delete;
 
     // As the functions of these names in archive.hpp.
-    std::any* note_saved_pointer(const void* type, const void* shared_object, bool is_mutable);
-    std::any* note_loaded_pointer(const void* type, std::span<const std::byte> bytes);
+    std::any* note_saved_pointer(const void* type, std::uint32_t place, const void* shared_object,
+                                 bool is_mutable);
+    std::any* note_loaded_pointer(const void* type, std::uint32_t place, std::span<const std::byte> bytes);
     void note_skipped_fields() noexcept {
         if (!pointers_before_skip_) pointers_before_skip_ = loaded_pointers_;
     }
@@ -44,6 +45,7 @@ private:
         const void* type = nullptr;
         std::any owner{};
         std::vector<std::uint64_t> pointers{};
+        std::uint32_t places = 0; ///< its part of SharedLinks::places
         bool is_mutable = false;
         bool has_other_type = false;
     };
@@ -59,6 +61,7 @@ private:
     const SharedLinks links_;
     std::size_t next_link_ = 0;
     std::uint64_t loaded_pointers_ = 0;
+    std::uint32_t loaded_places_ = 0;
     std::map<std::uint64_t, LoadedObject> loaded_objects_; ///< by their first pointer
     std::optional<std::uint64_t> pointers_before_skip_;    ///< those loaded before the first skipped field
     bool has_linked_other_type_ = false;

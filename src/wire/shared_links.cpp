@@ -14,6 +14,9 @@ constexpr std::uint32_t linked_version = std::uint32_t{1} << 30U;
 /// No integer, length or tag begins with it, so a reader that expects a field there fails.
 constexpr std::uint8_t links_marker = 0xff;
 constexpr std::size_t links_length_bytes = sizeof(std::uint32_t);
+/// 0.15.0 accepts no further field, but only compares the first pointers with each other. So the places are
+/// in the high bits of one of those, wherever it occurs.
+constexpr unsigned link_places_shift = 32;
 
 /// The marker, the digest of the value without its links, and the fields of SharedLinks.
 using LinksField =
@@ -46,12 +49,28 @@ struct RootFrame {
 
 } // namespace
 
+std::string field_of_links(std::string_view bytes, const SharedLinks& links) {
+    auto firsts = links.firsts;
+    for (auto& [pointer, first] : firsts)
+        if (first == links.firsts.front().second) first |= std::uint64_t{links.places} << link_places_shift;
+    return bincode_of(LinksField{links_marker, digest_of_linked(bytes), links.pointers, std::move(firsts),
+                                 links.may_more_follow});
+}
+
+std::optional<SharedLinks> links_of_field(std::string_view bytes, std::string_view field) {
+    auto decoded = decode<LinksField>(std::as_bytes(std::span{field}));
+    if (!decoded || std::get<0>(*decoded) != links_marker) return std::nullopt;
+    auto& [marker, digest, pointers, firsts, may_more_follow] = *decoded;
+    if (digest != digest_of_linked(bytes) || firsts.empty()) return SharedLinks{};
+    const auto places = static_cast<std::uint32_t>(firsts.front().second >> link_places_shift);
+    return SharedLinks{pointers, std::move(firsts), may_more_follow, places};
+}
+
 std::optional<std::string> with_links(const Shape& shape, std::string_view bytes, const SharedLinks& links) {
     const auto root = RootFrame::of(shape, bytes);
     if (!root) return std::nullopt;
     std::string fields{root->fields};
-    fields += bincode_of(LinksField{links_marker, digest_of_linked(bytes), links.pointers, links.firsts,
-                                    links.may_more_follow});
+    fields += field_of_links(bytes, links);
     append_little_endian<std::uint32_t>(fields,
                                         static_cast<std::uint32_t>(fields.size() - root->fields.size()));
     return RootFrame{root->version + linked_version, fields}.bytes();
@@ -64,14 +83,11 @@ std::optional<UnlinkedValue> without_links(const Shape& shape, std::string_view 
     const std::size_t end = root->fields.size() - links_length_bytes;
     const std::size_t length = read_little_endian<std::uint32_t>(root->fields, end);
     if (length > end) return std::nullopt;
-    auto field = decode<LinksField>(std::as_bytes(std::span{root->fields}).subspan(end - length, length));
-    if (!field || std::get<0>(*field) != links_marker) return std::nullopt;
-
-    auto& [marker, digest, pointers, firsts, may_more_follow] = *field;
-    UnlinkedValue value{
-        RootFrame{root->version - linked_version, root->fields.substr(0, end - length)}.bytes()};
-    if (digest == digest_of_linked(value.bytes)) value.links = {pointers, std::move(firsts), may_more_follow};
-    return value;
+    std::string value =
+        RootFrame{root->version - linked_version, root->fields.substr(0, end - length)}.bytes();
+    auto links = links_of_field(value, root->fields.substr(end - length, length));
+    if (!links) return std::nullopt;
+    return UnlinkedValue{std::move(value), *std::move(links)};
 }
 
 } // namespace muster::wire

@@ -137,6 +137,10 @@ TEST(SharedLinks, JoinThePointersOfEachObjectAndNoOthers) {
 struct Twins {
     std::shared_ptr<int> one, other;
 };
+struct Stamped {
+    int stamp = 0;
+    void serialize(auto& archive, unsigned /*version*/) { archive & ++stamp; }
+};
 struct TwinsOfAClass {
     std::shared_ptr<int> one, other;
     void serialize(auto& archive, unsigned /*version*/) { archive& one& other; }
@@ -165,9 +169,61 @@ TEST(SharedLinks, AReaderThatDoesNotKnowThemKeepsThemAndItsChangeEndsThem) {
 TEST(SharedLinks, AreAStoredFormat) {
     const auto object = std::make_shared<int>(7);
     const std::string linked = linked_bytes(Twins{object, object});
-    EXPECT_EQ(hex(std::as_bytes(std::span{linked})),
-              "ff3dfc02000040010e010efffd6f8cfecfe603c4060202000001000011000000");
+    EXPECT_EQ(
+        hex(std::as_bytes(std::span{linked})),
+        "ff5dfc02000040010e010efffd6f8cfecfe603c406020200fd0000000081b9f5da01fd0000000081b9f5da0021000000");
     EXPECT_FALSE(without_links(shape_for<Twins>(), plain_bytes(Twins{object, object})));
+
+    const auto of_0_15 = unhex("ff3dfc02000040010e010efffd6f8cfecfe603c4060202000001000011000000");
+    const Twins read = read_linked<Twins>(Slice{of_0_15}.text()).value();
+    EXPECT_EQ(read.one, read.other);
+}
+
+template <class First, class Second, class Third = std::shared_ptr<int>>
+struct Triple {
+    First first{};
+    Second second{};
+    Third third{};
+};
+
+template <class Reader>
+bool do_links_fit(const auto& written) {
+    const UnlinkedValue unlinked = without_links(shape_for<Reader>(), linked_bytes(written)).value();
+    ArchiveLosses losses{unlinked.links};
+    read_plainly<Reader>(unlinked.bytes).value();
+    return losses.do_links_fit();
+}
+
+TEST(SharedLinks, DoNotFitIfTheirNumbersNameOtherPointers) {
+    using Shared = std::shared_ptr<int>;
+    using Optional = std::optional<int>;
+    const auto object = std::make_shared<int>(7);
+    for (const int second : {7, 8}) {
+        const Triple<Shared, Optional> written{object, second, object};
+        EXPECT_TRUE((do_links_fit<Triple<Shared, std::unique_ptr<int>>>(written)));
+        EXPECT_FALSE((do_links_fit<Triple<Optional, Shared>>(written)));
+    }
+    EXPECT_TRUE((do_links_fit<Triple<Shared, Shared>>(Triple<Shared, Shared, Optional>{object, object, 1})));
+}
+
+TEST(SharedLinks, FitAReaderThatSkipsAnOptionalBeforeThem) {
+    struct Before {
+        int id = 0;
+    };
+    struct After {
+        int id = 0;
+        std::optional<int> appended = 1;
+    };
+    using Shared = std::shared_ptr<int>;
+    const auto object = std::make_shared<int>(7);
+    EXPECT_TRUE((do_links_fit<Triple<Before, Shared>>(Triple<After, Shared>{{}, object, object})));
+}
+
+TEST(SharedLinks, JoinAnObjectThatWritesOtherBytesEachTime) {
+    const auto object = std::make_shared<Stamped>();
+    using Pointers = Triple<std::shared_ptr<Stamped>, std::shared_ptr<Stamped>>;
+    const Pointers read = read_linked<Pointers>(linked_bytes(Pointers{object, object})).value();
+    EXPECT_EQ(read.first, read.second);
 }
 
 TEST(SharedLinks, PointersOfDifferentTypesToOneObjectGetNone) {

@@ -244,6 +244,27 @@ TEST_F(StateTypes, AnOlderReleaseThatCannotNumberThePointersDoesNotStart) {
     EXPECT_THAT(failure, HasSubstr("shared_ptrs"));
 }
 
+struct OptionalHead {
+    long id = 0;
+    std::optional<long> appended = 1;
+};
+
+TEST_F(StateTypes, AnOptionalBeforeThePointersRollsBackAndForward) {
+    using Newer = Actors<Holder<HeadedPair<OptionalHead>>>;
+    const auto first = Newer::start(world[add_node()].daemon(), options, 1L).value();
+    EXPECT_EQ(get(first), 1);
+    const auto older =
+        Actors<Holder<HeadedPair<Head>>>::start(world[add_node()].daemon(), options, 2L).value();
+    run_for(2s);
+    EXPECT_TRUE(leave(0));
+    EXPECT_EQ(get(older), 1);
+
+    const auto again = Newer::start(world[add_node()].daemon(), options, 2L).value();
+    run_for(2s);
+    EXPECT_TRUE(leave(1));
+    EXPECT_EQ(get(again), 1);
+}
+
 struct Unique {
     std::unique_ptr<long> pointer = std::make_unique<long>();
 };
