@@ -118,6 +118,21 @@ TEST_F(StateTypes, AMoveKeepsEqualObjectsApartAndReportsNoOwnerOutsideTheState) 
     EXPECT_EQ(logged("sharding.state.sharing_lost"), "");
 }
 
+TEST_F(StateTypes, AMoveKeepsTheSharingInABareContainer) {
+    struct Bare : Actor<Bare, Get> {
+        explicit Bare(long pointers) : state(static_cast<std::size_t>(pointers), std::make_shared<long>()) {}
+        long on(Get /*message*/) { return state.front().use_count(); }
+        std::vector<std::shared_ptr<long>> state;
+    };
+    const auto first = Actors<Bare>::start(world[add_node()].daemon(), options, 3L).value();
+    EXPECT_EQ(get(first), 3);
+    const auto second = Actors<Bare>::start(world[add_node()].daemon(), options, 2L).value();
+    run_for(2s);
+    EXPECT_TRUE(leave(0));
+    EXPECT_EQ(get(second), 3);
+    EXPECT_EQ(logged("sharding.state.sharing_lost"), "");
+}
+
 TEST_F(StateTypes, TheStoreKeepsAnObjectBehindTwoPointers) {
     struct Sharer : Actor<Sharer, Get> {
         long on(Get /*message*/) {

@@ -54,7 +54,8 @@ void adopt_starting_state(EntityPort& entity, const StartingState& start, const 
     if (start.source == StartingState::Source::Store)
         entity.state().adopt(entity, start.stored.value(), {start.stored_shape}, false);
     if (start.source == StartingState::Source::Inheritance && !inheritance.is_stateless)
-        entity.state().adopt(entity, inheritance.state, {inheritance.shape_tag, inheritance.shape}, true);
+        entity.state().adopt(entity, inheritance.state, {inheritance.shape_tag, inheritance.shape}, true,
+                             inheritance.links);
 }
 
 } // namespace muster::sharding

@@ -151,6 +151,7 @@ struct Inheritance {
     KnownRow known_row{};
     /// Saving::has_thrown(). Absent from a host of 0.15.0, which saves at a stop only with a save_interval.
     std::optional<bool> has_thrown{};
+    std::string links{}; ///< wire::field_of_links(), if `state` has no place for it
 
     template <class Archive>
     void serialize(Archive& archive, unsigned format) {
@@ -160,7 +161,7 @@ struct Inheritance {
         if (format >= 2) serialize_fields(archive, shape_tag, shape);
         if (format >= 3) serialize_fields(archive, is_durable, is_stored);
         if (format >= 4) serialize_fields(archive, known_row.version, known_row.digest);
-        if (format >= 5) serialize_fields(archive, has_thrown);
+        if (format >= 5) serialize_fields(archive, has_thrown, links);
     }
 };
 
