@@ -99,6 +99,10 @@ void detail::note_skipped_fields() noexcept {
     ObjectTable::note_skipped_fields();
 }
 
+void detail::note_saved_comparator() noexcept {
+    if (current_losses) current_losses->note_saved_comparator();
+}
+
 void detail::note_other_comparator() noexcept {
     if (current_losses)
         current_losses->note_other_comparator();

@@ -27,6 +27,7 @@ public:
     void note_skipped_fields() noexcept {
         if (!pointers_before_skip_) pointers_before_skip_ = loaded_pointers_;
     }
+    void note_saved_comparator() noexcept { has_saved_comparator_ = true; }
     void note_other_comparator() noexcept { has_other_comparator_ = true; }
 
     /// Lists the objects that were saved through two shared_ptrs, and can change through one of them. Nothing
@@ -38,6 +39,7 @@ public:
     bool has_unused_links() const noexcept { return next_link_ != links_.firsts.size(); }
     /// Whether a loaded object had fields that its reader lacks.
     bool has_skipped_fields() const noexcept { return pointers_before_skip_.has_value(); }
+    bool has_saved_comparator() const noexcept { return has_saved_comparator_; }
     bool has_other_comparator() const noexcept { return has_other_comparator_; }
 
 private:
@@ -66,6 +68,7 @@ private:
     std::optional<std::uint64_t> pointers_before_skip_;    ///< those loaded before the first skipped field
     bool has_linked_other_type_ = false;
     bool has_linked_other_bytes_ = false;
+    bool has_saved_comparator_ = false;
     bool has_other_comparator_ = false;
 };
 

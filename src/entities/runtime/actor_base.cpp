@@ -28,7 +28,9 @@ sharding::Cell& ActorBase::cell() const {
     return static_cast<sharding::Cell&>(*port_);
 }
 
-std::string_view ActorBase::key() const noexcept { return port_ ? port_->key() : std::string_view{}; }
+std::string_view ActorBase::key() const noexcept {
+    return port_ ? port_->key() : sharding::key_of_checked_entity();
+}
 
 void ActorBase::passivate() noexcept {
     if (port_) port_->request(sharding::LifeEvent::Passivate);

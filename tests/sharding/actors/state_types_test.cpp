@@ -336,5 +336,42 @@ TEST_F(StateTypes, AnotherComparatorIsReported) {
     EXPECT_THAT(logged("sharding.state.order_lost"), HasSubstr("name=probes"));
 }
 
+TEST_F(StateTypes, ADurableTurnThatReplacesAComparatorFailsAndIsUndone) {
+    struct Ranked : DurableActor<Ranked, Get> {
+        explicit Ranked(long* turns_run) : turns(turns_run) {}
+        long on(Get /*message*/) {
+            if (++*turns == 2) state = Numbers{{1, 2}, Ranking::Order{1}};
+            state.insert(*turns);
+            return *state.begin();
+        }
+        using Numbers = std::set<long, Ranking::Order>;
+        Numbers state{Ranking::Order{key() == "a" ? -1 : 1}};
+        long* turns;
+    };
+    long turns = 0;
+    const DurableActorOptions durable{
+        .name = options.name, .count = options.count, .store = std::make_shared<MemoryEntityStore>()};
+    const auto ranked = Actors<Ranked>::start(world[add_node()].daemon(), durable, &turns).value();
+    EXPECT_EQ(get(ranked), 1);
+    EXPECT_ANY_THROW(get(ranked));
+    EXPECT_THAT(failure, HasSubstr("comparator"));
+    EXPECT_EQ(get(ranked), 3);
+}
+
+TEST_F(StateTypes, ASaveAfterAComparatorWasReplacedFails) {
+    struct Saver : Actor<Saver, Get> {
+        awaitable<long> on(Get /*message*/) {
+            state.set(-1);
+            co_await save();
+            co_return state.get();
+        }
+        Ranking state;
+    };
+    options.store = std::make_shared<MemoryEntityStore>();
+    const auto savers = Actors<Saver>::start(world[add_node()].daemon(), options).value();
+    EXPECT_ANY_THROW(get(savers));
+    EXPECT_THAT(failure, HasSubstr("comparator"));
+}
+
 } // namespace
 } // namespace muster::test::state_types
