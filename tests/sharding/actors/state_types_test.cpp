@@ -118,6 +118,21 @@ TEST_F(StateTypes, AMoveKeepsEqualObjectsApartAndReportsNoOwnerOutsideTheState) 
     EXPECT_EQ(logged("sharding.state.sharing_lost"), "");
 }
 
+TEST_F(StateTypes, AMoveKeepsTheSharingInABareContainer) {
+    struct Bare : Actor<Bare, Get> {
+        explicit Bare(long pointers) : state(static_cast<std::size_t>(pointers), std::make_shared<long>()) {}
+        long on(Get /*message*/) { return state.front().use_count(); }
+        std::vector<std::shared_ptr<long>> state;
+    };
+    const auto first = Actors<Bare>::start(world[add_node()].daemon(), options, 3L).value();
+    EXPECT_EQ(get(first), 3);
+    const auto second = Actors<Bare>::start(world[add_node()].daemon(), options, 2L).value();
+    run_for(2s);
+    EXPECT_TRUE(leave(0));
+    EXPECT_EQ(get(second), 3);
+    EXPECT_EQ(logged("sharding.state.sharing_lost"), "");
+}
+
 TEST_F(StateTypes, TheStoreKeepsAnObjectBehindTwoPointers) {
     struct Sharer : Actor<Sharer, Get> {
         long on(Get /*message*/) {
@@ -244,6 +259,27 @@ TEST_F(StateTypes, AnOlderReleaseThatCannotNumberThePointersDoesNotStart) {
     EXPECT_THAT(failure, HasSubstr("shared_ptrs"));
 }
 
+struct OptionalHead {
+    long id = 0;
+    std::optional<long> appended = 1;
+};
+
+TEST_F(StateTypes, AnOptionalBeforeThePointersRollsBackAndForward) {
+    using Newer = Actors<Holder<HeadedPair<OptionalHead>>>;
+    const auto first = Newer::start(world[add_node()].daemon(), options, 1L).value();
+    EXPECT_EQ(get(first), 1);
+    const auto older =
+        Actors<Holder<HeadedPair<Head>>>::start(world[add_node()].daemon(), options, 2L).value();
+    run_for(2s);
+    EXPECT_TRUE(leave(0));
+    EXPECT_EQ(get(older), 1);
+
+    const auto again = Newer::start(world[add_node()].daemon(), options, 2L).value();
+    run_for(2s);
+    EXPECT_TRUE(leave(1));
+    EXPECT_EQ(get(again), 1);
+}
+
 struct Unique {
     std::unique_ptr<long> pointer = std::make_unique<long>();
 };
@@ -298,6 +334,43 @@ TEST_F(StateTypes, AHeapKeepsTheComparatorOfTheEntitysConstructor) {
 TEST_F(StateTypes, AnotherComparatorIsReported) {
     EXPECT_EQ(moved<Ranking>(-1, 1), 1);
     EXPECT_THAT(logged("sharding.state.order_lost"), HasSubstr("name=probes"));
+}
+
+TEST_F(StateTypes, ADurableTurnThatReplacesAComparatorFailsAndIsUndone) {
+    struct Ranked : DurableActor<Ranked, Get> {
+        explicit Ranked(long* turns_run) : turns(turns_run) {}
+        long on(Get /*message*/) {
+            if (++*turns == 2) state = Numbers{{1, 2}, Ranking::Order{1}};
+            state.insert(*turns);
+            return *state.begin();
+        }
+        using Numbers = std::set<long, Ranking::Order>;
+        Numbers state{Ranking::Order{key() == "a" ? -1 : 1}};
+        long* turns;
+    };
+    long turns = 0;
+    const DurableActorOptions durable{
+        .name = options.name, .count = options.count, .store = std::make_shared<MemoryEntityStore>()};
+    const auto ranked = Actors<Ranked>::start(world[add_node()].daemon(), durable, &turns).value();
+    EXPECT_EQ(get(ranked), 1);
+    EXPECT_ANY_THROW(get(ranked));
+    EXPECT_THAT(failure, HasSubstr("comparator"));
+    EXPECT_EQ(get(ranked), 3);
+}
+
+TEST_F(StateTypes, ASaveAfterAComparatorWasReplacedFails) {
+    struct Saver : Actor<Saver, Get> {
+        awaitable<long> on(Get /*message*/) {
+            state.set(-1);
+            co_await save();
+            co_return state.get();
+        }
+        Ranking state;
+    };
+    options.store = std::make_shared<MemoryEntityStore>();
+    const auto savers = Actors<Saver>::start(world[add_node()].daemon(), options).value();
+    EXPECT_ANY_THROW(get(savers));
+    EXPECT_THAT(failure, HasSubstr("comparator"));
 }
 
 } // namespace
