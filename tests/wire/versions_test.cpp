@@ -193,6 +193,30 @@ TEST(ReleasedFrames, AreStillReadFromGossipPackets) {
     }
 }
 
+/// 0.16.0 adds these. They need no agreement, because 0.15.0 skips the last bytes of a newer peer.
+TEST(ReleasedFrames, KeepTheBytesOfTheFieldsOfNotes) {
+    const UniqueAddress from{Address::remote("a", "s", "h", 1), Uid{1}};
+    const ElectorNote note{{5, 9}, 4, {{Uid{-1}, Uid{2}}, {Uid{2}}}, {Uid{2}}};
+    const ClusterProbeQuery query{.notes = NoteQuery::Erase};
+    const ClusterInfoDetail detail{.voters = {}, .notes = NoteReport{note, true}};
+    const BootstrapTerms terms{BootstrapRule::Forced, {}, true};
+    const std::string from_hex = "01610173010168010102";
+    const std::string note_hex = "0a09040202010401040104";
+    const auto hex_of = [](const ClusterMessage& message) {
+        return hex(encode_frame(message).value().bytes());
+    };
+
+    EXPECT_EQ(hex_of(ClusterProbe{from, 7, {}, std::make_shared<ClusterProbeQuery>(query)}),
+              "0000002222" + from_hex + "0700000000000000000000000000000000000000000003");
+    EXPECT_EQ(hex_of(ClusterInfo{from, from, 7, {}, std::make_shared<ClusterInfoDetail>(detail)}),
+              "0000003a23" + from_hex + from_hex + "07000000000000000000000000000000000000000000000101" +
+                  note_hex + "01");
+    EXPECT_EQ(hex_of(BootstrapRequest{from, 7, std::make_shared<BootstrapTerms>(terms)}),
+              "0000000f25" + from_hex + "07030001");
+    EXPECT_EQ(hex_of(BootstrapCommit{from, from, 7, std::make_shared<ElectorNote>(note)}),
+              "0000002126" + from_hex + from_hex + "07" + note_hex);
+}
+
 // --- the table
 
 TEST(FrameTable, ARetiredFrameIsRefused) {
