@@ -94,7 +94,7 @@ TEST(SbrRuntime, CarriesADecisionOutOnceItHasTheLease) {
 // --- newcomers under lease-majority
 
 /// The members abc, of which a leads. The members defg become Up at 60 s.
-class NewcomersUnderALease : public testing::Test {
+class NewcomersUnderALease : public ::testing::Test {
 protected:
     NewcomersUnderALease() { resolver_.up(60'000, "defg"); }
 
