@@ -27,7 +27,7 @@ public:
     void note_skipped_fields() noexcept {
         if (!pointers_before_skip_) pointers_before_skip_ = loaded_pointers_;
     }
-    void note_saved_comparator() noexcept { has_saved_comparator_ = true; }
+    void note_comparator(std::span<const std::byte> comparator);
     void note_other_comparator() noexcept { has_other_comparator_ = true; }
 
     /// Lists the objects that were saved through two shared_ptrs, and can change through one of them. Nothing
@@ -39,7 +39,10 @@ public:
     bool has_unused_links() const noexcept { return next_link_ != links_.firsts.size(); }
     /// Whether a loaded object had fields that its reader lacks.
     bool has_skipped_fields() const noexcept { return pointers_before_skip_.has_value(); }
-    bool has_saved_comparator() const noexcept { return has_saved_comparator_; }
+    /// Whether a container of several elements was saved whose comparator has a state.
+    bool has_saved_comparator() const noexcept;
+    /// A hash of all comparators that have a state, in their order. 0 if one of them cannot be hashed.
+    std::uint64_t comparators() const noexcept { return comparators_; }
     bool has_other_comparator() const noexcept { return has_other_comparator_; }
 
 private:
@@ -68,8 +71,9 @@ private:
     std::optional<std::uint64_t> pointers_before_skip_;    ///< those loaded before the first skipped field
     bool has_linked_other_type_ = false;
     bool has_linked_other_bytes_ = false;
-    bool has_saved_comparator_ = false;
     bool has_other_comparator_ = false;
+    const std::uint64_t earlier_orders_;
+    std::uint64_t comparators_ = 1;
 };
 
 /// Grows when any thread loads a container with another comparator, and no ArchiveLosses observes that.

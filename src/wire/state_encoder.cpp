@@ -90,7 +90,8 @@ public:
         const std::uint64_t depth = std::accumulate(depths_.begin(), depths_.end(), std::uint64_t{0});
         if (depth > limits_.depth_max) detail::refuse_save(detail::too_deep_subject, "nest less");
 
-        EncodedState encoded{assemble(order), losses.saved_links(), losses.has_saved_comparator()};
+        EncodedState encoded{assemble(order), losses.saved_links(), losses.has_saved_comparator(),
+                             losses.comparators()};
         // Links would number only the pointers of values that a serialize() has encoded by itself.
         if (has_split_object() || (encoded.links && !encoded.links->firsts.empty())) encoded.links.reset();
         return encoded;
@@ -226,7 +227,8 @@ result<EncodedState> write_tree_form(const StateToEncode& state, PayloadSink& si
     const result<void> written = state.encode != nullptr ? state.encode(state.value, sink) : result<void>{};
     const Slice bytes = sink.finish();
     if (!written) return written.error();
-    return EncodedState{std::string{bytes.text()}, losses.saved_links(), losses.has_saved_comparator()};
+    return EncodedState{std::string{bytes.text()}, losses.saved_links(), losses.has_saved_comparator(),
+                        losses.comparators()};
 }
 
 bool is_too_deep(const result<EncodedState>& tree) {

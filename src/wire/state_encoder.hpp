@@ -27,7 +27,8 @@ struct EncodedState {
     std::string bytes{};
     /// As ArchiveLosses::saved_links(). An object table needs none.
     std::optional<SharedLinks> links{};
-    bool has_comparator = false; ///< as ArchiveLosses::has_saved_comparator()
+    bool has_comparator = false;   ///< as ArchiveLosses::has_saved_comparator()
+    std::uint64_t comparators = 0; ///< as ArchiveLosses::comparators()
 };
 
 /// Time and memory grow with the objects and pointers of the state, and not with the paths through them.

@@ -278,6 +278,30 @@ TEST(Comparators, AnotherOrderKeepsAllElementsAndIsNoted) {
                                                              {{{9, 0}}, reversed});
 }
 
+template <class T>
+std::uint64_t saved_comparators(const T& value) {
+    ArchiveLosses losses;
+    plain_bytes(value);
+    return losses.comparators();
+}
+
+TEST(Comparators, HaveOneHashInASaveAndInALoad) {
+    using Both = std::pair<std::map<int, int, Direction>, Heap>;
+    Both both;
+    const std::uint64_t constructed = saved_comparators(both);
+    EXPECT_NE(constructed, 0U);
+    both.first = {{1, 0}, {2, 0}};
+    EXPECT_EQ(saved_comparators(both), constructed);
+    const std::string bytes = plain_bytes(both);
+    ArchiveLosses losses;
+    read_plainly<Both>(bytes).value();
+    EXPECT_EQ(losses.comparators(), constructed);
+
+    both.second = Heap{Direction{true}};
+    EXPECT_NE(saved_comparators(both), constructed);
+    EXPECT_EQ(saved_comparators(std::set<int, std::function<bool(int, int)>>{}), 0U);
+}
+
 TEST(Comparators, OneThatWouldMergeElementsIsAnError) {
     struct Coarse {
         int step = 10;

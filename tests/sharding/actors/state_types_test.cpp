@@ -358,6 +358,28 @@ TEST_F(StateTypes, ADurableTurnThatReplacesAComparatorFailsAndIsUndone) {
     EXPECT_EQ(get(ranked), 3);
 }
 
+TEST_F(StateTypes, AnUnchangedComparatorNeedsNoSecondEntity) {
+    struct Counted : DurableActor<Counted, Get> {
+        explicit Counted(long* count) : entities(++*count) {}
+        long on(Get /*message*/) {
+            state.insert(static_cast<long>(state.size()));
+            if (state.size() == 3) passivate();
+            return entities;
+        }
+        std::set<long, Ranking::Order> state{Ranking::Order{-1}};
+        long entities;
+    };
+    long constructed = 0;
+    const DurableActorOptions durable{
+        .name = options.name, .count = options.count, .store = std::make_shared<MemoryEntityStore>()};
+    const auto counted = Actors<Counted>::start(world[add_node()].daemon(), durable, &constructed).value();
+    for (const long expected : {1, 1, 1, 2, 2}) {
+        EXPECT_EQ(get(counted), expected);
+        run_for(1s);
+    }
+    EXPECT_EQ(constructed, 2);
+}
+
 TEST_F(StateTypes, ASaveAfterAComparatorWasReplacedFails) {
     struct Saver : Actor<Saver, Get> {
         awaitable<long> on(Get /*message*/) {
