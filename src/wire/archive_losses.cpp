@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <atomic>
 #include <muster/hash.hpp>
-#include <muster/wire/archive.hpp>
+#include <muster/wire/serializer.hpp>
 #include <string_view>
 #include <utility>
 
@@ -116,6 +116,16 @@ void detail::note_other_comparator() noexcept {
         current_losses->note_other_comparator();
     else
         order_loss_count.fetch_add(1, std::memory_order_relaxed);
+}
+
+result<void> detail::check_order(const void* context, result<void> (*reload)(const void*)) {
+    ArchiveLosses losses; // NOLINT(misc-const-correctness): the archive changes it
+    if (auto loaded = reload(context); !loaded) return loaded;
+    if (!losses.has_other_comparator()) return {};
+    return Error{
+        Errc::mismatch, "a container of this message",
+        "its receiver would reorder it, because the state of a comparator is not sent; set it in the "
+        "constructor of the class that holds the container, or send a vector"};
 }
 
 std::uint64_t unobserved_order_losses() noexcept { return order_loss_count.load(std::memory_order_relaxed); }

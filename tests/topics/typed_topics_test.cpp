@@ -187,11 +187,20 @@ struct PriceLadder {
     std::set<int, Order> prices;
 };
 
-TEST_F(TypedTopics, AMessageThatLosesItsOrderIsReportedOnce) {
-    const auto ladders = receiver->subscribe<PriceLadder>("quotes").value();
+TEST_F(TypedTopics, AMessageThatWouldLoseItsOrderIsRefused) {
+    publish(PriceLadder{{{1, 2}, PriceLadder::Order{false}}});
+    const auto refused = sender->publish_value("quotes", PriceLadder{{{1, 2}, PriceLadder::Order{true}}});
+    ASSERT_FALSE(refused);
+    EXPECT_EQ(refused.error(), Errc::mismatch);
+    world.network.run_for(3s);
+    EXPECT_EQ(world[0].log->count("node.message.order_lost"), 0U);
+}
+
+/// As a message of a release whose constructor sets another comparator.
+TEST_F(TypedTopics, AValueThatLosesItsOrderIsReportedOnce) {
     for (const bool is_descending : {false, true, true}) {
-        publish(PriceLadder{{{1, 2}, PriceLadder::Order{is_descending}}});
-        ladders.async_next(1s, [](const result<PriceLadder>& ladder) { EXPECT_TRUE(ladder); });
+        const Slice bytes = wire::encode(PriceLadder{{{1, 2}, PriceLadder::Order{is_descending}}}).value();
+        EXPECT_TRUE(wire::decode<PriceLadder>(bytes.bytes()));
         world.network.run_for(3s);
         EXPECT_EQ(world[1].log->count("node.message.order_lost"), is_descending ? 1U : 0U);
     }

@@ -6,6 +6,7 @@
 
 #include <boost/make_shared.hpp>
 #include <gtest/gtest.h>
+#include <muster/wire/codec.hpp>
 #include <muster/wire/detail/shape_of.ipp>
 
 #pragma GCC diagnostic push
@@ -300,6 +301,28 @@ TEST(Comparators, HaveOneHashInASaveAndInALoad) {
     both.second = Heap{Direction{true}};
     EXPECT_NE(saved_comparators(both), constructed);
     EXPECT_EQ(saved_comparators(std::set<int, std::function<bool(int, int)>>{}), 0U);
+}
+
+struct Ladder {
+    static constexpr auto manifest = "ladder";
+    std::set<int, Direction> prices{Direction{true}};
+};
+
+TEST(Comparators, AMessageThatItsReceiverWouldReorderIsRefused) {
+    const Ladder constructed{{{1, 2}, Direction{true}}};
+    const Ladder replaced{{{1, 2}, Direction{false}}};
+    PayloadSink sink;
+    EXPECT_EQ(detail::encode_for_receiver(replaced, sink).error(), Errc::mismatch);
+    EXPECT_EQ(sink.size(), 0U);
+    EXPECT_TRUE(detail::encode_for_receiver(constructed, sink));
+    EXPECT_EQ(sink.finish().text(), plain_bytes(constructed));
+
+    Codec codec;
+    EXPECT_TRUE(codec.encode(constructed));
+    EXPECT_EQ(codec.encode(replaced).error(), Errc::mismatch);
+    codec.add<Heap>("heap").value(); // as bincode
+    EXPECT_TRUE(codec.encode(Heap{Direction{false}, {1, 2}}));
+    EXPECT_EQ(codec.encode(Heap{Direction{true}, {1, 2}}).error(), Errc::mismatch);
 }
 
 TEST(Comparators, OneThatWouldMergeElementsIsAnError) {
