@@ -22,8 +22,7 @@ std::uint32_t hash_of_place(std::uint64_t pointer, std::uint64_t place) {
 } // namespace
 
 ArchiveLosses::ArchiveLosses(SharedLinks links) noexcept
-    : outer_(std::exchange(current_losses, this)), links_(std::move(links)),
-      earlier_orders_(detail::saved_orders) {}
+    : outer_(std::exchange(current_losses, this)), links_(std::move(links)) {}
 
 ArchiveLosses::~ArchiveLosses() { current_losses = outer_; }
 
@@ -56,12 +55,11 @@ std::any* ArchiveLosses::note_loaded_pointer(const void* type, std::uint32_t pla
     return &object.pointer;
 }
 
-void ArchiveLosses::note_comparator(std::span<const std::byte> comparator) {
+void ArchiveLosses::note_comparator(std::span<const std::byte> comparator, std::size_t saved_elements) {
+    if (saved_elements > 1) has_saved_comparator_ = true;
     const bool is_known = comparators_ != 0 && !comparator.empty();
     comparators_ = is_known ? Hasher{"comparator"}.add(comparators_).add(comparator).finish().low : 0;
 }
-
-bool ArchiveLosses::has_saved_comparator() const noexcept { return detail::saved_orders != earlier_orders_; }
 
 std::optional<SharedLinks> ArchiveLosses::saved_links() const {
     SharedLinks links{saved_pointers_};
@@ -107,8 +105,8 @@ void detail::note_skipped_fields() noexcept {
     ObjectTable::note_skipped_fields();
 }
 
-void detail::note_comparator(std::span<const std::byte> comparator) {
-    if (current_losses) current_losses->note_comparator(comparator);
+void detail::note_comparator(std::span<const std::byte> comparator, std::size_t saved_elements) {
+    if (current_losses) current_losses->note_comparator(comparator, saved_elements);
 }
 
 void detail::note_other_comparator() noexcept {

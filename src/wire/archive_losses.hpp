@@ -27,7 +27,7 @@ public:
     void note_skipped_fields() noexcept {
         if (!pointers_before_skip_) pointers_before_skip_ = loaded_pointers_;
     }
-    void note_comparator(std::span<const std::byte> comparator);
+    void note_comparator(std::span<const std::byte> comparator, std::size_t saved_elements);
     void note_other_comparator() noexcept { has_other_comparator_ = true; }
 
     /// Lists the objects that were saved through two shared_ptrs, and can change through one of them. Nothing
@@ -40,7 +40,7 @@ public:
     /// Whether a loaded object had fields that its reader lacks.
     bool has_skipped_fields() const noexcept { return pointers_before_skip_.has_value(); }
     /// Whether a container of several elements was saved whose comparator has a state.
-    bool has_saved_comparator() const noexcept;
+    bool has_saved_comparator() const noexcept { return has_saved_comparator_; }
     /// A hash of all comparators that have a state, in their order. 0 if one of them cannot be hashed.
     std::uint64_t comparators() const noexcept { return comparators_; }
     bool has_other_comparator() const noexcept { return has_other_comparator_; }
@@ -72,7 +72,7 @@ private:
     bool has_linked_other_type_ = false;
     bool has_linked_other_bytes_ = false;
     bool has_other_comparator_ = false;
-    const std::uint64_t earlier_orders_;
+    bool has_saved_comparator_ = false;
     std::uint64_t comparators_ = 1;
 };
 
