@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <atomic>
 #include <muster/hash.hpp>
-#include <muster/wire/archive.hpp>
+#include <muster/wire/serializer.hpp>
 #include <string_view>
 #include <utility>
 
@@ -55,6 +55,12 @@ std::any* ArchiveLosses::note_loaded_pointer(const void* type, std::uint32_t pla
     return &object.pointer;
 }
 
+void ArchiveLosses::note_comparator(std::span<const std::byte> comparator, std::size_t saved_elements) {
+    if (saved_elements > 1) has_saved_comparator_ = true;
+    const bool is_known = comparators_ != 0 && !comparator.empty();
+    comparators_ = is_known ? Hasher{"comparator"}.add(comparators_).add(comparator).finish().low : 0;
+}
+
 std::optional<SharedLinks> ArchiveLosses::saved_links() const {
     SharedLinks links{saved_pointers_};
     for (const auto& [address, object] : saved_objects_) {
@@ -99,8 +105,8 @@ void detail::note_skipped_fields() noexcept {
     ObjectTable::note_skipped_fields();
 }
 
-void detail::note_saved_comparator() noexcept {
-    if (current_losses) current_losses->note_saved_comparator();
+void detail::note_comparator(std::span<const std::byte> comparator, std::size_t saved_elements) {
+    if (current_losses) current_losses->note_comparator(comparator, saved_elements);
 }
 
 void detail::note_other_comparator() noexcept {
@@ -108,6 +114,16 @@ void detail::note_other_comparator() noexcept {
         current_losses->note_other_comparator();
     else
         order_loss_count.fetch_add(1, std::memory_order_relaxed);
+}
+
+result<void> detail::check_order(const void* context, result<void> (*reload)(const void*)) {
+    ArchiveLosses losses; // NOLINT(misc-const-correctness): the archive changes it
+    if (auto loaded = reload(context); !loaded) return loaded;
+    if (!losses.has_other_comparator()) return {};
+    return Error{
+        Errc::mismatch, "a container of this message",
+        "its receiver would reorder it, because the state of a comparator is not sent; set it in the "
+        "constructor of the class that holds the container, or send a vector"};
 }
 
 std::uint64_t unobserved_order_losses() noexcept { return order_loss_count.load(std::memory_order_relaxed); }

@@ -6,6 +6,7 @@
 
 #include <boost/make_shared.hpp>
 #include <gtest/gtest.h>
+#include <muster/wire/codec.hpp>
 #include <muster/wire/detail/shape_of.ipp>
 
 #pragma GCC diagnostic push
@@ -276,6 +277,52 @@ TEST(Comparators, AnotherOrderKeepsAllElementsAndIsNoted) {
     expect_kept_or_noted<std::map<int, int, Direction>>({{{1, 0}, {2, 0}}, reversed}, {{{9, 0}}, reversed});
     expect_kept_or_noted<std::multimap<int, int, Direction>>({{{1, 0}, {1, 1}, {2, 0}}, reversed},
                                                              {{{9, 0}}, reversed});
+}
+
+template <class T>
+std::uint64_t saved_comparators(const T& value) {
+    ArchiveLosses losses;
+    plain_bytes(value);
+    return losses.comparators();
+}
+
+TEST(Comparators, HaveOneHashInASaveAndInALoad) {
+    using Both = std::pair<std::map<int, int, Direction>, Heap>;
+    Both both;
+    const std::uint64_t constructed = saved_comparators(both);
+    EXPECT_NE(constructed, 0U);
+    both.first = {{1, 0}, {2, 0}};
+    EXPECT_EQ(saved_comparators(both), constructed);
+    const std::string bytes = plain_bytes(both);
+    ArchiveLosses losses;
+    read_plainly<Both>(bytes).value();
+    EXPECT_EQ(losses.comparators(), constructed);
+
+    both.second = Heap{Direction{true}};
+    EXPECT_NE(saved_comparators(both), constructed);
+    EXPECT_EQ(saved_comparators(std::set<int, std::function<bool(int, int)>>{}), 0U);
+}
+
+struct Ladder {
+    static constexpr auto manifest = "ladder";
+    std::set<int, Direction> prices{Direction{true}};
+};
+
+TEST(Comparators, AMessageThatItsReceiverWouldReorderIsRefused) {
+    const Ladder constructed{{{1, 2}, Direction{true}}};
+    const Ladder replaced{{{1, 2}, Direction{false}}};
+    PayloadSink sink;
+    EXPECT_EQ(detail::encode_for_receiver(replaced, sink).error(), Errc::mismatch);
+    EXPECT_EQ(sink.size(), 0U);
+    EXPECT_TRUE(detail::encode_for_receiver(constructed, sink));
+    EXPECT_EQ(sink.finish().text(), plain_bytes(constructed));
+
+    Codec codec;
+    EXPECT_TRUE(codec.encode(constructed));
+    EXPECT_EQ(codec.encode(replaced).error(), Errc::mismatch);
+    codec.add<Heap>("heap").value(); // as bincode
+    EXPECT_TRUE(codec.encode(Heap{Direction{false}, {1, 2}}));
+    EXPECT_EQ(codec.encode(Heap{Direction{true}, {1, 2}}).error(), Errc::mismatch);
 }
 
 TEST(Comparators, OneThatWouldMergeElementsIsAnError) {
