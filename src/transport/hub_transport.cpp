@@ -90,7 +90,7 @@ TellResult HubTransport::tell(const Address& to, const Tell& tell) {
     const auto association = hub ? hub->table().get(to) : nullptr;
     if (is_own_tell(tell.target_path, tell)) [[unlikely]]
         return association ? tell_as_own(*hub, association, tell) : TellResult::NoRoute;
-    if (!association) {
+    if (!association || impl_->is_unregistered(to)) {
         impl_->counters.tells_refused_no_route.add();
         return TellResult::NoRoute;
     }
@@ -100,11 +100,15 @@ TellResult HubTransport::tell(const Address& to, const Tell& tell) {
 TellResult HubTransport::tell_actor(const ActorAddress& to, const Tell& tell) {
     if (tell.priority && !to.is_nobody() && is_own_tell(to.path(), tell)) [[unlikely]]
         return this->tell(to.node(), tell);
+    if (impl_->is_unregistered(to)) [[unlikely]]
+        return or_no_route(std::nullopt, impl_->counters);
     return or_no_route(impl_->loops ? impl_->loops->tell(to, tell) : impl_->table().tell(to, tell),
                        impl_->counters);
 }
 
 TellResult HubTransport::tell_from_loop(const ActorAddress& to, const Tell& tell) {
+    if (impl_->is_unregistered(to)) [[unlikely]]
+        return or_no_route(std::nullopt, impl_->counters);
     return or_no_route(impl_->loops ? impl_->loops->tell(to, tell) : impl_->table().tell_from_loop(to, tell),
                        impl_->counters);
 }
@@ -116,7 +120,7 @@ TellRoute HubTransport::route(const Address& to) {
 
 WaitTicket HubTransport::tell_when_room(const Address& to, const Tell& tell, WaitTicket::Done done,
                                         WaitKind kind) {
-    if (const auto association = impl_->association_with(to))
+    if (const auto association = impl_->is_unregistered(to) ? nullptr : impl_->association_with(to))
         return association->tells().tell_when_room(tell, std::move(done), kind);
     impl_->counters.tells_refused_no_route.add();
     impl_->runtime.post([done = std::move(done)]() mutable { done(TellResult::NoRoute); });

@@ -17,6 +17,11 @@ struct HubTransport::Impl final : transport::Hub {
         Hub* const hub = hub_of(peer);
         return hub ? hub->table().get(peer) : nullptr;
     }
+    /// Whether nobody has `peer` in the registry of an in-process transport. Any thread.
+    bool is_unregistered(const Address& peer) const { return pipes && !pipes->contains(peer); }
+    bool is_unregistered(const ActorAddress& to) const {
+        return pipes && !to.is_nobody() && is_unregistered(to.node());
+    }
 
     const ForkStamp fork_stamp{};
     std::unique_ptr<transport::IoLoops> loops; ///< null: this Hub serves all peers

@@ -195,7 +195,7 @@ void InProcessClusterTransport::send(const Destination& to, const ClusterMessage
 }
 
 TellResult InProcessClusterTransport::send_remote(const Address& to, const Tell& message) {
-    const auto association = impl_->pipes->contains(to) ? impl_->association_with(to) : nullptr;
+    const auto association = impl_->is_unregistered(to) ? nullptr : impl_->association_with(to);
     if (!association) {
         impl_->counters.tells_refused_no_route.add();
         return TellResult::NoRoute;

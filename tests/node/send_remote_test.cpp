@@ -233,6 +233,26 @@ TEST_F(SendRemote, AnswersNoRouteForAnAddressThatIsNotRegistered) {
     EXPECT_EQ(ada->send_remote(at("bob"), {}), TellResult::NoRoute);
 }
 
+TEST_F(SendRemote, OtherTellsAnswerNoRouteTooUntilTheAddressIsRegistered) {
+    const auto ada = create(at("ada"));
+    auto node = spawn(ada);
+    const ActorAddress actor = ActorAddress::of(at("bob"), "/user/a").value();
+    const auto answers = [&] {
+        const Tell tell{.target_path = actor.path()};
+        std::vector all{ada->tell(at("bob"), tell), node.tell(actor, {})};
+        runtime->post([&] { all.push_back(node.tell(actor, {})); });
+        ada->tell_when_room(at("bob"), tell, [&](TellResult told) { all.push_back(told); });
+        network.run_for(1s);
+        return all;
+    };
+    EXPECT_EQ(answers(), std::vector(4, TellResult::NoRoute));
+    const auto bob = create(at("bob"));
+    start(*bob, recorded);
+    EXPECT_EQ(answers(), std::vector(4, TellResult::Queued));
+    network.run_for(10s);
+    EXPECT_EQ(recorded->count(), 4U);
+}
+
 TEST_F(SendRemote, TheInboxMayDestroyItsTransportAndGetsNothingAfterwards) {
     const auto ada = create(at("ada"));
     auto bob = create(at("bob"));
@@ -267,6 +287,7 @@ TEST_F(SendRemote, ATransportMayOutliveItsRuntime) {
     send_burst(*ada, 1, 100);
     network.run_for(1s);
     const TellRoute route = ada->route(at("bob"));
+    const auto eve = create(at("eve"));
     const Tell large = next_tell(std::size_t{1} << 20U);
     while (ada->tell(at("eve"), large) == TellResult::Queued) {
     }
@@ -277,7 +298,7 @@ TEST_F(SendRemote, ATransportMayOutliveItsRuntime) {
     EXPECT_EQ(recorded.use_count(), 1) << "neither the sink nor the callback of the waiting tell is kept";
     network.run_for(1s);
     expect_burst_delivered();
-    EXPECT_EQ(registry->size(), 1U);
+    EXPECT_FALSE(registry->contains(at("ada")));
 }
 
 } // namespace
