@@ -3,6 +3,7 @@
 #include <boost/asio/io_context.hpp>
 #include <gtest/gtest.h>
 #include <muster/atomr_cluster.hpp>
+#include <muster/net/asio_runtime.hpp>
 #include <muster/sim/runtime.hpp>
 
 namespace muster::test {
@@ -299,6 +300,37 @@ TEST_F(SendRemote, ATransportMayOutliveItsRuntime) {
     network.run_for(1s);
     expect_burst_delivered();
     EXPECT_FALSE(registry->contains(at("ada")));
+}
+
+TEST_F(SendRemote, TheTransportOfANodeMayOutliveARuntimeOnTheUsersContext) {
+    boost::asio::io_context context;
+    net::RuntimeOptions options;
+    options.log_sink = std::make_shared<MemoryLogSink>();
+    auto hosted = net::make_asio_runtime(context, options).value();
+    std::vector<std::shared_ptr<InProcessClusterTransport>> transports;
+    std::vector<ClusterDaemonHandle> nodes;
+    DaemonConfig config;
+    config.cluster.seed_nodes = {at("bob")};
+    for (const char* const host : {"ada", "bob"}) {
+        transports.push_back(
+            InProcessClusterTransport::create(registry, *hosted, {at(host), Uid{1}}).value());
+        nodes.push_back(spawn_daemon(*hosted, transports.back(), config, recorded).value());
+    }
+    const Tell large = next_tell(std::size_t{1} << 20U);
+    ASSERT_EQ(transports[0]->tell(at("bob"), large), TellResult::Queued);
+    while (recorded->count() == 0) context.run_one();
+
+    while (transports[0]->tell(at("bob"), large) == TellResult::Queued) {
+    }
+    const auto never = [kept = burst](TellResult) { ADD_FAILURE() << "an ending Runtime runs no callback"; };
+    ASSERT_TRUE(static_cast<bool>(transports[0]->tell_when_room(at("bob"), large, never)));
+    hosted.reset();
+    EXPECT_EQ(registry->size(), 0U);
+    EXPECT_EQ(burst.use_count(), 2) << "the copy of the callback is destroyed";
+    context.poll();
+    nodes.clear();
+    transports.clear();
+    EXPECT_EQ(recorded.use_count(), 1);
 }
 
 } // namespace
