@@ -64,7 +64,8 @@ TEST_F(TopicWarnings, ASubscriptionThatIsNotKeptGetsOneAMinute) {
     }
     EXPECT_EQ(warnings(), 0U);
 
-    for (int i = 0; i < 3; ++i) topics[1]->subscribe("news", [](const Delivery&) {}).value();
+    for (int i = 0; i < 3; ++i)
+        static_cast<void>(topics[1]->subscribe("news", [](const Delivery&) {}).value());
     EXPECT_EQ(warnings(), 1U);
     world.network.run_for(61s);
     worker(1).post([this] { const auto local = topics[1]->subscribe<Note>("notes").value(); });
