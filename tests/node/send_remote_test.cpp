@@ -3,6 +3,7 @@
 #include <boost/asio/io_context.hpp>
 #include <gtest/gtest.h>
 #include <muster/atomr_cluster.hpp>
+#include <muster/net/asio_runtime.hpp>
 #include <muster/sim/runtime.hpp>
 
 namespace muster::test {
@@ -233,6 +234,26 @@ TEST_F(SendRemote, AnswersNoRouteForAnAddressThatIsNotRegistered) {
     EXPECT_EQ(ada->send_remote(at("bob"), {}), TellResult::NoRoute);
 }
 
+TEST_F(SendRemote, OtherTellsAnswerNoRouteTooUntilTheAddressIsRegistered) {
+    const auto ada = create(at("ada"));
+    auto node = spawn(ada);
+    const ActorAddress actor = ActorAddress::of(at("bob"), "/user/a").value();
+    const auto answers = [&] {
+        const Tell tell{.target_path = actor.path()};
+        std::vector all{ada->tell(at("bob"), tell), node.tell(actor, {})};
+        runtime->post([&] { all.push_back(node.tell(actor, {})); });
+        ada->tell_when_room(at("bob"), tell, [&](TellResult told) { all.push_back(told); });
+        network.run_for(1s);
+        return all;
+    };
+    EXPECT_EQ(answers(), std::vector(4, TellResult::NoRoute));
+    const auto bob = create(at("bob"));
+    start(*bob, recorded);
+    EXPECT_EQ(answers(), std::vector(4, TellResult::Queued));
+    network.run_for(10s);
+    EXPECT_EQ(recorded->count(), 4U);
+}
+
 TEST_F(SendRemote, TheInboxMayDestroyItsTransportAndGetsNothingAfterwards) {
     const auto ada = create(at("ada"));
     auto bob = create(at("bob"));
@@ -267,6 +288,7 @@ TEST_F(SendRemote, ATransportMayOutliveItsRuntime) {
     send_burst(*ada, 1, 100);
     network.run_for(1s);
     const TellRoute route = ada->route(at("bob"));
+    const auto eve = create(at("eve"));
     const Tell large = next_tell(std::size_t{1} << 20U);
     while (ada->tell(at("eve"), large) == TellResult::Queued) {
     }
@@ -277,7 +299,38 @@ TEST_F(SendRemote, ATransportMayOutliveItsRuntime) {
     EXPECT_EQ(recorded.use_count(), 1) << "neither the sink nor the callback of the waiting tell is kept";
     network.run_for(1s);
     expect_burst_delivered();
-    EXPECT_EQ(registry->size(), 1U);
+    EXPECT_FALSE(registry->contains(at("ada")));
+}
+
+TEST_F(SendRemote, TheTransportOfANodeMayOutliveARuntimeOnTheUsersContext) {
+    boost::asio::io_context context;
+    net::RuntimeOptions options;
+    options.log_sink = std::make_shared<MemoryLogSink>();
+    auto hosted = net::make_asio_runtime(context, options).value();
+    std::vector<std::shared_ptr<InProcessClusterTransport>> transports;
+    std::vector<ClusterDaemonHandle> nodes;
+    DaemonConfig config;
+    config.cluster.seed_nodes = {at("bob")};
+    for (const char* const host : {"ada", "bob"}) {
+        transports.push_back(
+            InProcessClusterTransport::create(registry, *hosted, {at(host), Uid{1}}).value());
+        nodes.push_back(spawn_daemon(*hosted, transports.back(), config, recorded).value());
+    }
+    const Tell large = next_tell(std::size_t{1} << 20U);
+    ASSERT_EQ(transports[0]->tell(at("bob"), large), TellResult::Queued);
+    while (recorded->count() == 0) context.run_one();
+
+    while (transports[0]->tell(at("bob"), large) == TellResult::Queued) {
+    }
+    const auto never = [kept = burst](TellResult) { ADD_FAILURE() << "an ending Runtime runs no callback"; };
+    ASSERT_TRUE(static_cast<bool>(transports[0]->tell_when_room(at("bob"), large, never)));
+    hosted.reset();
+    EXPECT_EQ(registry->size(), 0U);
+    EXPECT_EQ(burst.use_count(), 2) << "the copy of the callback is destroyed";
+    context.poll();
+    nodes.clear();
+    transports.clear();
+    EXPECT_EQ(recorded.use_count(), 1);
 }
 
 } // namespace
