@@ -152,6 +152,30 @@ TEST_F(NewcomersUnderALease, SaveNoSideThatIsDeniedTheLease) {
     EXPECT_EQ(downs_at(82'000, LeaseOutcome::NotHeld), "bcdefga");
 }
 
+/// Asks for the lease only for broken links, and decides a clean partition by its majority.
+class LeaseForBrokenLinksOnly : public DowningStrategy {
+public:
+    std::string_view name() const noexcept override { return "own"; }
+    DowningVerdict decide(const SbrModel& model) const override {
+        return model.has_indirectly_connected() ? LeaseMajorityStrategy{}.decide(model)
+                                                : KeepMajorityStrategy{}.decide(model);
+    }
+};
+
+TEST_F(NewcomersUnderALease, AreBlamedOnlyWithTheLeaseAlsoIfTheLostMembersNeedNone) {
+    DeciderSetup setup = setup_of("a", {});
+    setup.strategy = std::make_shared<LeaseForBrokenLinksOnly>();
+    resolver_ = Resolver{LoneDecider{setup}};
+    resolver_.up(0, "abch");
+    resolver_.leader(0, "a");
+    resolver_.up(60'000, "defg");
+    resolver_.unreachable(61'000, "defgh");
+    resolver_.tell(61'000,
+                   ReachabilityChanged{rows({{"c", "d"}, {"c", "e"}, {"c", "f"}, {"c", "g"}, {"a", "h"}})});
+    resolver_.tell(61'000, SeenChanged{false, nodes("abcdefg")});
+    EXPECT_EQ(downs_at(82'000), "defgh");
+}
+
 // --- when
 
 TEST(SbrRuntime, TheLeaderDownsTheUnreachableOnceStable) {
