@@ -99,11 +99,11 @@ protected:
     NewcomersUnderALease() { resolver_.up(60'000, "defg"); }
 
     /// All members still get the gossip.
-    void cut_from_c(std::int64_t ms, const std::string& others) {
+    void cut(std::int64_t ms, const std::string& one, const std::string& others) {
         Reachability table;
         for (const UniqueAddress& other : nodes(others))
-            table = table.unreachable(node("c"), other).unreachable(other, node("c"));
-        resolver_.unreachable(ms, "c" + others);
+            table = table.unreachable(node(one), other).unreachable(other, node(one));
+        resolver_.unreachable(ms, one + others);
         resolver_.tell(ms, ReachabilityChanged{table});
         resolver_.tell(ms, SeenChanged{false, nodes("abcdefg")});
     }
@@ -119,18 +119,23 @@ protected:
 };
 
 TEST_F(NewcomersUnderALease, AreDownedForTheirBrokenLinksAlthoughTheyAreTheMajority) {
-    cut_from_c(70'000, "defg");
+    cut(70'000, "c", "defg");
     EXPECT_EQ(downs_at(91'000), "defg");
 }
 
 TEST_F(NewcomersUnderALease, AreEstablishedAfterHalfOfStableAfter) {
-    cut_from_c(70'001, "defg");
+    cut(70'001, "c", "defg");
     EXPECT_EQ(downs_at(91'000), "c");
 }
 
 TEST_F(NewcomersUnderALease, AreSparedIfTheMemberIsBlamedForItsOtherLinks) {
-    cut_from_c(61'000, "bdefg");
+    cut(61'000, "c", "bdefg");
     EXPECT_EQ(downs_at(82'000), "c");
+}
+
+TEST_F(NewcomersUnderALease, AreSparedAlsoIfTheDegradedMemberIsTheOlderEndOfItsOtherLink) {
+    cut(61'000, "b", "cdefg");
+    EXPECT_EQ(downs_at(82'000), "b");
 }
 
 TEST_F(NewcomersUnderALease, AreDownedForALinkToAnExitingMember) {
@@ -142,13 +147,13 @@ TEST_F(NewcomersUnderALease, AreDownedForALinkToAnExitingMember) {
 }
 
 TEST_F(NewcomersUnderALease, AreBlamedByTheInstabilityGuardToo) {
-    cut_from_c(61'000, "def");
-    cut_from_c(80'000, "defg");
+    cut(61'000, "c", "def");
+    cut(80'000, "c", "defg");
     EXPECT_EQ(downs_at(97'000), "defg");
 }
 
 TEST_F(NewcomersUnderALease, SaveNoSideThatIsDeniedTheLease) {
-    cut_from_c(61'000, "defg");
+    cut(61'000, "c", "defg");
     EXPECT_EQ(downs_at(82'000, LeaseOutcome::NotHeld), "bcdefga");
 }
 
