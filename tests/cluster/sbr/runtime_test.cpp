@@ -138,6 +138,13 @@ TEST_F(NewcomersUnderALease, AreSparedAlsoIfTheDegradedMemberIsTheOlderEndOfItsO
     EXPECT_EQ(downs_at(82'000), "b");
 }
 
+TEST_F(NewcomersUnderALease, AreSparedIfOnlyTheDegradedMemberWouldRemain) {
+    resolver_.removed(60'500, "b");
+    resolver_.removed(60'500, "c");
+    cut(61'000, "a", "defg");
+    EXPECT_EQ(downs_at(82'000), "a");
+}
+
 TEST_F(NewcomersUnderALease, AreDownedForALinkToAnExitingMember) {
     resolver_.tell(60'500, MemberExited{member("c", S::Exiting)});
     resolver_.unreachable(61'000, "d");
