@@ -45,7 +45,6 @@ StableView::Applied StableView::apply(std::span<const ClusterEvent> events, Inst
     Applied applied;
     const std::uint64_t restarts_before = restarts_;
     const std::vector<UniqueAddress> spared_before = accused_by_joiners_only(model_);
-    if (model_.all_members().empty()) joined_at_ = now;
     if (model_.reachability().is_all_reachable()) establish_newcomers(now);
     std::size_t arrivals_end = 0;
     for (std::size_t i = 0; i < events.size();) {
@@ -158,7 +157,7 @@ void StableView::up(const Member& member, Instant now, Applied& applied, Effects
     if (model_.electorate()) return applied.up_with_electorate.push_back(member.unique_address());
     restart_stable(now);
     members_came_up_ = true;
-    if (now > joined_at_) up_since_.try_emplace(member.unique_address(), now);
+    up_since_.try_emplace(member.unique_address(), now);
 }
 
 /// A link that never worked has shown by then, also if a mass join has delayed its detection.
@@ -281,6 +280,7 @@ bool StableView::is_voter(const UniqueAddress& node) const {
 }
 
 std::vector<UniqueAddress> StableView::newcomers() const {
+    if (up_since_.contains(self())) return {};
     std::vector<UniqueAddress> nodes;
     for (const auto& [node, since] : up_since_) nodes.push_back(node);
     return nodes;

@@ -114,7 +114,8 @@ public:
     /// In any data center.
     bool is_voter(const UniqueAddress& node) const;
     /// The members that became Up without an electorate, and so without proof of their links, shortly before
-    /// the present accusations began (protocol.md §15.4). Sorted.
+    /// the present accusations began (protocol.md §15.4). Sorted. Empty while this node is one of them,
+    /// because the members that it found may be just as new.
     std::vector<UniqueAddress> newcomers() const;
 
     Instant stable_since() const noexcept { return stable_since_; }
@@ -178,7 +179,6 @@ private:
     std::map<UniqueAddress, Absence> absent_;
     unsigned excuses_ = 0; ///< since everybody was reachable
     double degradation_ = 0;
-    Instant joined_at_{};                       ///< the members that were Up by then are no newcomers
     std::map<UniqueAddress, Instant> up_since_; ///< of the newcomers
 };
 

@@ -145,6 +145,15 @@ TEST_F(NewcomersUnderALease, AreSparedIfOnlyTheDegradedMemberWouldRemain) {
     EXPECT_EQ(downs_at(82'000), "a");
 }
 
+TEST_F(NewcomersUnderALease, AreNoNewerThanTheMemberThatHasJustFormedTheCluster) {
+    resolver_ = Resolver("b", {.strategy = "lease-majority", .lease_implementation = "memory"});
+    resolver_.up(0, "a");
+    resolver_.up(100, "bcdefg");
+    resolver_.leader(100, "b");
+    cut(1000, "a", "def");
+    EXPECT_EQ(downs_at(22'000), "a");
+}
+
 TEST_F(NewcomersUnderALease, AreDownedForALinkToAnExitingMember) {
     resolver_.tell(60'500, MemberExited{member("c", S::Exiting)});
     resolver_.unreachable(61'000, "d");
