@@ -327,8 +327,8 @@ TEST_P(StopAfterTheOtherHosts, SavesEachWholeStateWhileItWaitsForThem) {
     EXPECT_TRUE(world.run_until([this] { return world[0].stopped.has_value(); }, 200s));
 }
 
-TEST_F(Stored, AStopDuringALapseSavesTheStateBesideAConstTurn) {
-    struct Peeker : Actor<Peeker, Add, Later> {
+TEST_F(Stored, AStopDuringALapseSavesTheStateOnlyBesideConstTurns) {
+    struct Peeker : Actor<Peeker, Add, Later, DoBeside, AddBeside> {
         explicit Peeker(net::Runtime* runtime) : clock(runtime) {}
         std::string on(const Add& add) { return state += add.text; }
         awaitable<std::string> on(Later /*message*/) const {
@@ -337,15 +337,22 @@ TEST_F(Stored, AStopDuringALapseSavesTheStateBesideAConstTurn) {
             slept.value();
             co_return state;
         }
+        awaitable<std::string> on(const DoBeside& /*message*/) const { return on(Later{}); }
+        awaitable<std::string> on(const AddBeside& add) {
+            state += add.text;
+            return on(Later{});
+        }
         net::Runtime* clock;
         std::string state;
     };
     for (std::size_t node = 0; node < 3; ++node) add_node();
     net::Runtime* const clock = &*world[2].runtime;
     const auto peekers = Actors<Peeker>::start(world[2].daemon(), options, clock).value();
-    ASSERT_TRUE(ask(peekers, "a", with<Add>("x")));
+    for (const char* const key : {"a", "b", "c"}) ASSERT_TRUE(ask(peekers, key, with<Add>("x")));
     run_for(6s);
     ASSERT_TRUE(peekers.tell("a", Later{}));
+    ASSERT_TRUE(peekers.tell("b", DoBeside{}));
+    ASSERT_TRUE(peekers.tell("c", with<AddBeside>("half")));
     run_for(10ms);
 
     isolate(2);
@@ -353,6 +360,8 @@ TEST_F(Stored, AStopDuringALapseSavesTheStateBesideAConstTurn) {
     world[2].daemon().leave();
     run_for(1s);
     EXPECT_EQ(stored("a"), "x");
+    EXPECT_EQ(stored("b"), "x");
+    EXPECT_EQ(stored("c"), std::nullopt);
     EXPECT_TRUE(world.run_until([this] { return world[2].stopped.has_value(); }, 200s));
 }
 

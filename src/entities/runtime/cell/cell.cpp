@@ -35,6 +35,10 @@ std::optional<Error> refusal_of(const Call& call) {
     return call.refusal() ? std::optional{*call.refusal()} : std::nullopt;
 }
 
+bool may_change_state(const Turn& turn) noexcept {
+    return turn.plan.code != TurnPlan::Code::Library && turn.access != detail::StateAccess::Reads;
+}
+
 /// Whatever it says, a pass finds.
 Wake decode_wake(std::string_view payload) {
     auto wake = decode_record<Wake>(payload);
@@ -385,7 +389,8 @@ void Cell::start_turn(Turn& turn, boost::asio::awaitable<void> job) {
     MUSTER_ENSURE(!turn.plan.is_exclusive || !exclusive_, "a key has one exclusive turn at a time");
     ++turns_;
     if (turn.plan.is_exclusive) exclusive_ = &turn;
-    if (!job.valid() || host_.turns().run(turn, std::move(job))) finish_turn(turn);
+    if (!job.valid() || host_.turns().run(turn, std::move(job))) return finish_turn(turn);
+    if (!turn.plan.is_exclusive && may_change_state(turn)) has_interleaved_change_ = true;
 }
 
 void Cell::on_resumed_to_end(Turn& turn) {
@@ -397,6 +402,7 @@ void Cell::finish_turn(Turn& turn) {
     --turns_;
     host_.meter().end(turn.timing, watched_turns, turn);
     if (exclusive_ == &turn) exclusive_ = nullptr;
+    if (turns_ == (exclusive_ ? 1 : 0)) has_interleaved_change_ = false;
     TurnOutcome outcome;
     if (turn.is_overdue) {
         outcome.failure = {Errc::timed_out, {}, "it did not complete within the turn_timeout"};
@@ -600,9 +606,8 @@ void Cell::end_entity() {
 
 /// After a failure the state stays unsaved, which the entity's stop or the end of the group reports.
 void Cell::save_before_stop() {
-    const bool is_whole =
-        turns_ == 0 || (turns_ == 1 && exclusive_ && exclusive_->access == detail::StateAccess::Reads);
-    if (!is_whole || !actor() || life_.is_discarded() || !saving().has_unsaved_state()) return;
+    if (has_interleaved_change_ || (exclusive_ && may_change_state(*exclusive_))) return;
+    if (!actor() || life_.is_in_transition() || life_.is_discarded() || !saving().has_unsaved_state()) return;
     run_task({.name = "stop",
               .is_exclusive = false,
               .needs_claim = false,

@@ -138,8 +138,11 @@ private:
     bool was_used_ : 1 = true;
     bool has_handled_ : 1 = false;    ///< its entity has handled a message from memory
     bool is_letter_next_ : 1 = false; ///< a stored message has ended the last entity while letters waited
-    std::uint8_t restarts_ : 4 = 0;   ///< since a sender's message or a send last succeeded
-    std::uint16_t turns_ = 0;         ///< coroutines that have not ended
+    /// An interleaving turn that may change the state has suspended, and not all interleaving ones have
+    /// ended.
+    bool has_interleaved_change_ : 1 = false;
+    std::uint8_t restarts_ : 4 = 0; ///< since a sender's message or a send last succeeded
+    std::uint16_t turns_ = 0;       ///< coroutines that have not ended
     CellHost& host_;
     EntityState state_;
     std::unique_ptr<PendingWork> pending_;
