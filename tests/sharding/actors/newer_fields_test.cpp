@@ -76,6 +76,18 @@ struct LookLater {
     using Reply = std::string;
     static constexpr auto manifest = "look later";
 };
+/// These tell the key "b" of their change before they make it.
+struct Announce : Text {
+    static constexpr auto manifest = "announce";
+};
+struct AnnounceAndSave : Text {
+    static constexpr auto manifest = "announce and save";
+};
+/// Asks the key "b" after a tell, and again after it has slept beside another.
+struct TellAndLook {
+    using Reply = std::string;
+    static constexpr auto manifest = "tell and look";
+};
 struct SlowLook {
     static constexpr auto manifest = "slow look";
     static constexpr bool interleaves = true;
@@ -98,8 +110,8 @@ struct DurableQueue : DurableActor<DurableQueue<Item>, Add, Do, Later, Remind, S
     QueueState<Item> state;
 };
 template <class Item>
-struct PlainQueue
-    : Actor<PlainQueue<Item>, Add, Do, DoBeside, Later, LookLater, Remind, SaveThenPop, SlowLook> {
+struct PlainQueue : Actor<PlainQueue<Item>, Add, Do, DoBeside, Later, LookLater, Remind, SaveThenPop,
+                          SlowLook, Announce, AnnounceAndSave, TellAndLook> {
     std::string on(const Add& add) { return state.change(add.text); }
     awaitable<std::string> on(Do change) {
         co_await ActorBase::sleep(10ms);
@@ -123,6 +135,25 @@ struct PlainQueue
         co_await ActorBase::save();
         co_return state.change("pop");
     }
+    void on(const Announce& change) {
+        tell_b("!");
+        state.change(change.text);
+    }
+    awaitable<void> on(AnnounceAndSave change) {
+        co_await ActorBase::sleep(10ms);
+        on(with<Announce>(change.text));
+        co_await ActorBase::save();
+    }
+    awaitable<std::string> on(TellAndLook /*message*/) {
+        tell_b("x");
+        const Later later{};
+        auto looking = this->actors().ask("b", later);
+        const result<std::string> seen = co_await std::move(looking);
+        tell_b("y");
+        co_await ActorBase::sleep(5s);
+        co_return seen.value();
+    }
+    void tell_b(const char* note) { this->actors().tell("b", with<Add>(note)).value(); }
     QueueState<Item> state;
 };
 
@@ -357,6 +388,40 @@ TEST_F(PlainNewerFields, ATellThatHasSavedAPartOfItsTurnDoesNotRunAgain) {
     deploy<New>();
     run_for(1s);
     EXPECT_EQ(look().value(), "123x");
+}
+
+TEST_F(PlainNewerFields, ARefusedTurnSendsItsTellOnlyOnTheNewerBuild) {
+    fill_and_roll_back();
+    tell<Announce>("x");
+    tell<Announce>("pop");
+    run_for(1s);
+    EXPECT_EQ(look("b").value(), "!");
+    deploy<New>();
+    EXPECT_EQ(look().value(), "23x");
+    run_for(1s);
+    EXPECT_EQ(look("b").value(), "!!");
+}
+
+TEST_F(PlainNewerFields, ACoroutineWhoseSaveIsRefusedSendsItsTellOnlyOnTheNewerBuild) {
+    fill_and_roll_back();
+    tell<AnnounceAndSave>("pop");
+    run_for(1s);
+    EXPECT_EQ(look("b").value(), "");
+    deploy<New>();
+    EXPECT_EQ(look().value(), "23");
+    run_for(1s);
+    EXPECT_EQ(look("b").value(), "!");
+}
+
+TEST_F(PlainNewerFields, AHeldTellLeavesBeforeAnAwaitedAskAndBeforeASuspension) {
+    fill_and_roll_back();
+    const auto seen = std::make_shared<Outcome::element_type>();
+    proxy->async_ask("a", TellAndLook{}, 60s,
+                     [seen](result<std::string> reply) { *seen = std::move(reply); });
+    run_for(1s);
+    EXPECT_EQ(look("b").value(), "xy");
+    EXPECT_FALSE(seen->has_value());
+    EXPECT_EQ(await(seen).value(), "x");
 }
 
 /// Three hosts of the older build. A tell for each key pushes an item every 250 ms.

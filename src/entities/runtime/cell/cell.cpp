@@ -440,6 +440,7 @@ TurnCompletion Cell::keep_if_refused(const detail::ActorHandler& handler, const 
 
 /// `message` has the asker, whom a ReplyTo may have taken from `call`.
 void Cell::keep_change(Call& call, const Incoming& message) {
+    call.release_outputs();
     const result<void> kept = state_.keep_change(*this);
     if (kept || call.refusal()) return;
     Call again{context(), key(), message};

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The library's part of an async_ask to an entity.
 #include "encoded_ask.hpp"
-#include "entities/runtime/turns/transaction.hpp"
+#include "entities/runtime/turns/call.hpp"
 #include "entities/shards/group/message_subject.hpp"
 #include "entities/shards/group/named_ask.hpp"
 #include <new>
@@ -54,10 +54,10 @@ const sharding::EncodedAsk& AskRequest::ask() const noexcept {
 }
 
 void AskRequest::start(std::shared_ptr<ActorAsker> asker) && {
-    // In a durable turn, an ask waits for the commit, unless the turn awaits it.
-    sharding::Transaction* const transaction = is_awaited_ ? nullptr : sharding::current_transaction();
-    if (transaction && ask().is_valid())
-        return transaction->hold(
+    if (is_awaited_) sharding::release_before_awaiting();
+    const sharding::Call* const call = is_awaited_ ? nullptr : sharding::holding_call();
+    if (call && ask().is_valid())
+        return call->hold(
             [held = std::move(*this), waiting = std::move(asker)](const Error* failure) mutable {
                 if (failure) return waiting->complete(*failure);
                 std::move(held).start(std::move(waiting));

@@ -17,6 +17,7 @@ public:
     void send(const std::shared_ptr<AwaitedAsk>& self, const boost::asio::any_io_executor& executor,
               boost::asio::cancellation_slot slot) override {
         const NodeInternals::Asker asker = self; // the coroutine may end on another thread meanwhile
+        release_before_awaiting();
         error = ask_.take_refusal();
         if (error) [[unlikely]]
             return resume(handler.data(), Resume::Post);

@@ -26,6 +26,7 @@ public:
         const std::shared_ptr<ActorSender> sender = std::move(sender_);
         if (has_outcome()) [[unlikely]]
             return;
+        release_before_awaiting();
         const std::string_view bytes{bytes_.data(), bytes_.size()};
         const std::string_view key = bytes.substr(0, trace_at_);
         const std::string_view trace_context = bytes.substr(trace_at_, payload_at_ - trace_at_);

@@ -41,6 +41,7 @@ const Call* Call::current() noexcept { return current_call; }
 void Call::reply(detail::Encodable value) {
     if (!has_asker()) [[likely]]
         return;
+    release_outputs();
     if (checker) [[unlikely]]
         if (const auto kept = checker->check_change(); !kept)
             return report(Trouble::TurnFailed, kept.error());
@@ -87,6 +88,18 @@ void Call::fail_asker(const Error& why) {
     if (!refusal_) refusal_ = std::make_unique<Error>(why);
     if (transaction) return transaction->set_outcome(why);
     defer().fail(for_asker(why));
+}
+
+void Call::hold(Transaction::Output output) const {
+    if (transaction) return transaction->hold(std::move(output));
+    held_.push_back(std::move(output));
+}
+
+void Call::release_held_outputs() const {
+    const result<void> kept = checker->check_change();
+    const std::optional<Error> failure = kept ? std::nullopt : std::optional{kept.error()};
+    const Scope outside{nullptr}; // otherwise an output would be held again
+    for (Transaction::Output& output : std::exchange(held_, {})) output(failure ? &*failure : nullptr);
 }
 
 void Call::append_ask_trailer(fmt::memory_buffer& out, const Call* call, std::chrono::milliseconds timeout,

@@ -5,6 +5,7 @@
 #include "entities/runtime/common/actor_context.hpp"
 #include "transaction.hpp"
 #include <fmt/format.h>
+#include <vector>
 
 namespace muster::sharding {
 
@@ -70,6 +71,17 @@ public:
     /// The same for a turn that its host abandons.
     void interrupt(const Error& why);
 
+    /// Whether a message that this call sends without awaiting it must go to hold().
+    bool holds_outputs() const noexcept { return transaction != nullptr || checker != nullptr; }
+    /// The output waits for the commit of the transaction, or else for release_outputs().
+    void hold(Transaction::Output output) const;
+    /// Sends what a plain Actor has held, or drops it if its change of the state is refused. This is due
+    /// before the turn replies, awaits a message, suspends or ends, so that nothing overtakes an output.
+    void release_outputs() const {
+        if (!held_.empty()) [[unlikely]]
+            release_held_outputs();
+    }
+
     std::span<const std::byte> trace_context() const noexcept { return payload_of(message_.trace_context); }
     std::uint64_t attempt() const noexcept { return message_.attempt; }
     std::uint64_t ticks() const noexcept { return message_.ticks; }
@@ -100,18 +112,20 @@ public:
     const Incoming& message() const noexcept { return message_; }
 
     Transaction* transaction = nullptr; ///< null unless it is one; its outcome waits there
-    TurnOwner* checker = nullptr;       ///< null unless a reply needs its check_change()
+    TurnOwner* checker = nullptr;       ///< null unless its reply and outputs need check_change()
 
 private:
     friend class Turn;
     friend class Turns;
     void fail_asker(const Error& why);
+    void release_held_outputs() const;
 
     const ActorContext* context_;
     std::string_view key_;
     Incoming message_;
     std::uint64_t id_ = 0;
     std::unique_ptr<Error> refusal_;
+    mutable std::vector<Transaction::Output> held_;
 };
 
 } // namespace muster::sharding
