@@ -27,7 +27,7 @@ import not_run
 BASELINE = '5f064bc'
 # Files of the baseline that had changed too much, when they moved, for git to see the move.
 MOVED_OLD_FILES = ('tests/simulation/run.cpp', 'tests/simulation/scenario.hpp', 'tests/simulation/scenario_json.cpp')
-LAST_LINTED = 'c1768672'
+LAST_LINTED = '5d4bc3ef'
 # Most of clang-tidy's time goes into system headers, so this many files share one translation unit.
 UNIT_FILES_MAX = 100
 INCLUDE_BLOCK = re.compile(rb'(?m)(?:^#include .*\n)+')
