@@ -358,7 +358,7 @@ TEST_F(StateTypes, ADurableTurnThatReplacesAComparatorFailsAndIsUndone) {
     EXPECT_EQ(get(ranked), 3);
 }
 
-TEST_F(StateTypes, AnUnchangedComparatorNeedsNoSecondEntity) {
+TEST_F(StateTypes, AnUnchangedComparatorNeedsASecondEntityOnlyBeforeTheFirstLoad) {
     struct Counted : DurableActor<Counted, Get> {
         explicit Counted(long* count) : entities(++*count) {}
         long on(Get /*message*/) {
@@ -373,11 +373,29 @@ TEST_F(StateTypes, AnUnchangedComparatorNeedsNoSecondEntity) {
     const DurableActorOptions durable{
         .name = options.name, .count = options.count, .store = std::make_shared<MemoryEntityStore>()};
     const auto counted = Actors<Counted>::start(world[add_node()].daemon(), durable, &constructed).value();
-    for (const long expected : {1, 1, 1, 2, 2}) {
+    for (const long expected : {1, 1, 1, 3, 3}) {
         EXPECT_EQ(get(counted), expected);
         run_for(1s);
     }
-    EXPECT_EQ(constructed, 2);
+    EXPECT_EQ(constructed, 3);
+}
+
+TEST_F(StateTypes, ADurableTurnFailsIfTheConstructorHasGivenAnElementAnotherComparator) {
+    struct Book {
+        std::set<long, Ranking::Order> prices{Ranking::Order{1}};
+    };
+    struct Books : DurableActor<Books, Get> {
+        long on(Get /*message*/) {
+            state.front().prices.insert({1, 2});
+            return 0;
+        }
+        std::vector<Book> state{Book{std::set<long, Ranking::Order>{Ranking::Order{-1}}}};
+    };
+    const DurableActorOptions durable{
+        .name = options.name, .count = options.count, .store = std::make_shared<MemoryEntityStore>()};
+    const auto books = Actors<Books>::start(world[add_node()].daemon(), durable).value();
+    EXPECT_ANY_THROW(get(books));
+    EXPECT_THAT(failure, HasSubstr("comparator"));
 }
 
 TEST_F(StateTypes, ASaveAfterAComparatorWasReplacedFails) {
