@@ -83,6 +83,11 @@ struct Announce : Text {
 struct AnnounceAndSave : Text {
     static constexpr auto manifest = "announce and save";
 };
+/// Tells the key "b", answers as its text says, and only then makes a change that is refused.
+struct AnswerThenPop : Text {
+    using Reply = std::string;
+    static constexpr auto manifest = "answer then pop";
+};
 /// Asks the key "b" after a tell, and again after it has slept beside another.
 struct TellAndLook {
     using Reply = std::string;
@@ -111,7 +116,7 @@ struct DurableQueue : DurableActor<DurableQueue<Item>, Add, Do, Later, Remind, S
 };
 template <class Item>
 struct PlainQueue : Actor<PlainQueue<Item>, Add, Do, DoBeside, Later, LookLater, Remind, SaveThenPop,
-                          SlowLook, Announce, AnnounceAndSave, TellAndLook> {
+                          SlowLook, Announce, AnnounceAndSave, AnswerThenPop, TellAndLook> {
     std::string on(const Add& add) { return state.change(add.text); }
     awaitable<std::string> on(Do change) {
         co_await ActorBase::sleep(10ms);
@@ -143,6 +148,14 @@ struct PlainQueue : Actor<PlainQueue<Item>, Add, Do, DoBeside, Later, LookLater,
         co_await ActorBase::sleep(10ms);
         on(with<Announce>(change.text));
         co_await ActorBase::save();
+    }
+    void on(const AnswerThenPop& how, ReplyTo<std::string> asker) {
+        tell_b("!");
+        if (how.text == "fail")
+            asker.fail({Errc::application, {}, "sold out"});
+        else
+            asker.reply("told");
+        state.change("pop");
     }
     awaitable<std::string> on(TellAndLook /*message*/) {
         tell_b("x");
@@ -411,6 +424,15 @@ TEST_F(PlainNewerFields, ACoroutineWhoseSaveIsRefusedSendsItsTellOnlyOnTheNewerB
     EXPECT_EQ(look().value(), "23");
     run_for(1s);
     EXPECT_EQ(look("b").value(), "!");
+}
+
+TEST_F(PlainNewerFields, AHeldTellLeavesBeforeTheAnswerOfAReplyTo) {
+    fill_and_roll_back();
+    EXPECT_EQ(ask(*proxy, "a", with<AnswerThenPop>("reply")).value(), "told");
+    EXPECT_EQ(look("b").value(), "!");
+    EXPECT_THAT(ask(*proxy, "a", with<AnswerThenPop>("fail")),
+                FailsWith(Errc::application, HasSubstr("sold out")));
+    EXPECT_EQ(look("b").value(), "!!");
 }
 
 TEST_F(PlainNewerFields, AHeldTellLeavesBeforeAnAwaitedAskAndBeforeASuspension) {

@@ -333,6 +333,7 @@ void Cell::run_handler(const detail::ActorHandler& handler, Incoming& message, O
     } catch (...) {
         thrown = std::current_exception();
         if (handler.access != detail::StateAccess::Reads) saving().note_thrown_turn();
+        call.release_outputs();
         // A ReplyTo may have taken the ask of `call`.
         Call again{context(), key(), message};
         (call.transaction ? call : again).report(Trouble::TurnFailed, error_of_thrown(thrown));

@@ -85,6 +85,7 @@ void Call::interrupt(const Error& why) {
 }
 
 void Call::fail_asker(const Error& why) {
+    release_outputs();
     if (!refusal_) refusal_ = std::make_unique<Error>(why);
     if (transaction) return transaction->set_outcome(why);
     defer().fail(for_asker(why));
@@ -113,14 +114,20 @@ void Call::append_ask_trailer(fmt::memory_buffer& out, const Call* call, std::ch
 
 void detail::reply_later(Responder& responder, Encodable value) {
     if (!responder) return;
-    if (const sharding::Call* const call = sharding::Call::current(); call && call->checker) [[unlikely]]
+    if (const sharding::Call* const call = sharding::Call::current(); call && call->checker) [[unlikely]] {
+        call->release_outputs();
         if (const auto kept = call->checker->check_change(); !kept)
             return fail_later(responder, kept.error());
+    }
     const sharding::Encoded encoded{value};
     if (const auto& error = encoded.error()) return responder.fail(sharding::unencodable_reply(*error));
     responder.reply(encoded.tell(sharding::reply_manifest));
 }
 
-void detail::fail_later(Responder& responder, const Error& why) { responder.fail(sharding::for_asker(why)); }
+void detail::fail_later(Responder& responder, const Error& why) {
+    if (const sharding::Call* const call = sharding::Call::current(); call && responder)
+        call->release_outputs();
+    responder.fail(sharding::for_asker(why));
+}
 
 } // namespace muster
