@@ -60,7 +60,7 @@ TEST_F(TopicWarnings, ASubscriptionThatIsNotKeptGetsOneAMinute) {
     topics[1]->subscribe("ended", [](const Delivery&) {}).value().end();
     {
         const auto brief = topics[1]->subscribe("brief", [](const Delivery&) {}).value();
-        const auto known = topics[1]->async_subscribed("brief", 1s, boost::asio::use_future);
+        EXPECT_TRUE(topics[1]->async_subscribed("brief", 1s, boost::asio::use_future).valid());
     }
     EXPECT_EQ(warnings(), 0U);
 

@@ -282,6 +282,7 @@ bool StableView::is_voter(const UniqueAddress& node) const {
 std::vector<UniqueAddress> StableView::newcomers() const {
     if (up_since_.contains(self())) return {};
     std::vector<UniqueAddress> nodes;
+    nodes.reserve(up_since_.size());
     for (const auto& [node, since] : up_since_) nodes.push_back(node);
     return nodes;
 }
