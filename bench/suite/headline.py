@@ -10,14 +10,13 @@ from .clusters import changes, failovers, freezes, report, suspicions, updates
 from .clusters.outcomes import Outcome
 from .clusters.systems import BROADCASTS, DEFAULTS, EQUAL_PACKETS, MEMBERLIST, MUSTER, Setup
 from .links import report as link_report
-from .links.situations import TIME
+from .links.situations import SITUATIONS
 from .markdown import figure, table
 
 Result = dict[str, Any]
 Row = list[str]
 
 _NODES = 10  # on two cores, 100 nodes of memberlist give no reliable rate of updates
-_LAN_ROUND_TRIP_MS = 0.2
 
 
 def _row(title: str, own: Sequence[float], peer_name: str, peer: Sequence[float], unit: str) -> Row:
@@ -67,6 +66,7 @@ _MESSAGE_ROWS = {
     messages.NAME: (("Tells to plain handlers", messages.STREAM, messages.PLAIN),
                     ("Tells to coroutines", messages.STREAM, messages.COROUTINE),
                     ("Tells to coroutines that suspend", messages.SUSPENDING, messages.COROUTINE),
+                    ("Tells of 1 MiB, without a copy", messages.LARGE_STREAM, messages.UNCOPIED),
                     ("Round trip of an ask", messages.ROUND_TRIP, messages.COROUTINE),
                     ("Asks, 256 in flight", messages.MANY_ASKS, messages.PLAIN)),
     messages.ENCRYPTED: (("Tells with TLS", messages.STREAM, messages.PLAIN),
@@ -83,10 +83,17 @@ def _of_messages(result: Result) -> Iterator[Row]:
             yield _row(title, own, zeromq, peer, "/s")
 
 
+# A title, a situation and its round trip in ms.
+_LINK_ROWS = (("Ask on a full 100 Mbit/s link", "beside", 0.2),
+              ("First ask with TLS, over 30 ms", "first", 30),
+              ("Handover of entities, over 30 ms", "leave", 30))
+
+
 def _of_links(result: Result) -> Iterator[Row]:
-    own, plain = (link_report.values(result, "beside", _LAN_ROUND_TRIP_MS, side) for side in (links.MUSTER, links.TCP))
-    if own:
-        yield _row("Ask on a full 100 Mbit/s link", own, links.TCP, plain, TIME)
+    for title, name, round_trip_ms in _LINK_ROWS:
+        own, plain = (link_report.values(result, name, round_trip_ms, side) for side in (links.MUSTER, links.TCP))
+        if own:
+            yield _row(title, own, links.TCP, plain, SITUATIONS[name].unit)
 
 
 def _of_durable(result: Result) -> Iterator[Row]:

@@ -26,7 +26,8 @@ ASKS_TO_PEERS = ("nodes=32", "asks=32")
 
 STREAM, SUSPENDING = "Stream of 64 B to 1 000 handlers", "Stream of 64 B to 1 000 handlers that suspend once"
 ROUND_TRIP, MANY_ASKS = "Round trips of 64 B, one at a time", "Asks of 64 B, 256 in flight"
-PLAIN, COROUTINE = "plain handler", "coroutine handler"
+LARGE_STREAM = "Stream of 1 MiB"
+PLAIN, COROUTINE, UNCOPIED = "plain handler", "coroutine handler", "`zero_copy_tell`"
 
 
 class Case(NamedTuple):
@@ -40,14 +41,14 @@ class Case(NamedTuple):
 
 
 _HANDLERS = {PLAIN: AWAITED_STRUCT, COROUTINE: COROUTINES}
-_COPIED, _SHARED = {"bytes": ("await=1",)}, {"`zero_copy_tell`": ("await=1",)}
+_COPIED, _SHARED = {"bytes": ("await=1",)}, {UNCOPIED: ("await=1",)}
 CASES = {
     STREAM: Case("stream", _HANDLERS, {ZEROMQ: 2000, CURVE: 800, OPENSSL: 25_000}, handlers=1000),
     SUSPENDING: Case("suspend", {COROUTINE: COROUTINES}, {ZEROMQ: 2000}, ("suspend=1",), handlers=1000),
     "Stream of 16 KiB, copied": Case("copy-16-kib", _COPIED, {ZEROMQ: 60}, size=16 * KIB),
     "Stream of 16 KiB": Case("16-kib", _SHARED, {ZEROMQ: 120, CURVE: 35, OPENSSL: 100}, ("zero_copy=1",), 16 * KIB),
     "Stream of 1 MiB, copied": Case("copy-1-mib", _COPIED, {ZEROMQ: 2}, size=MIB),
-    "Stream of 1 MiB": Case("1-mib", _SHARED, {ZEROMQ: 2, CURVE: 0.6, OPENSSL: 1.5}, ("zero_copy=1",), MIB),
+    LARGE_STREAM: Case("1-mib", _SHARED, {ZEROMQ: 2, CURVE: 0.6, OPENSSL: 1.5}, ("zero_copy=1",), MIB),
     ROUND_TRIP: Case("round-trip", {COROUTINE: COROUTINES}, {ZEROMQ: 8, CURVE: 7, OPENSSL: 20}, ("asks=1",)),
     MANY_ASKS: Case("asks-256", _HANDLERS, {ZEROMQ: 1200, CURVE: 350, OPENSSL: 4000}, ("asks=256",), handlers=1000),
     "Asks of 64 B to 32 nodes": Case("asks-32-nodes", {"io_uring": ("backend=uring",), "epoll": ("backend=epoll",)},
