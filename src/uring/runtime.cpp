@@ -30,9 +30,6 @@ Runtime::Runtime(const Options& options)
     log_.count_into(*metrics_);
 }
 
-// An optimising g++ does not see that the destroying operator delete ends in the global one.
-#pragma GCC diagnostic push
-#pragma GCC diagnostic ignored "-Wmismatched-new-delete"
 result<std::unique_ptr<net::Runtime>> Runtime::create(Options options) {
     std::unique_ptr<Runtime> runtime(::new Runtime(options));
     auto trusted = trusted_options(
@@ -57,7 +54,6 @@ result<std::unique_ptr<net::Runtime>> Runtime::create(Options options) {
     }
     return std::unique_ptr<net::Runtime>(std::move(runtime));
 }
-#pragma GCC diagnostic pop
 
 void Runtime::operator delete(Runtime* runtime, std::destroying_delete_t) noexcept {
     // One without a Context has failed in create().
