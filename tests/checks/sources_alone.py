@@ -14,7 +14,7 @@ import not_run
 import source_files
 import syntax_check
 
-LAST_PARSED = '9c32c201'
+LAST_PARSED = '82cff3a6'
 
 
 def main():
